@@ -15,14 +15,15 @@ import (
 // loginFile, in root's folder, has a user's name in its first line and the password in its second.
 const loginFile = "login"
 
-// Admin is how the administrator reaches a cluster from etcd. Each part is empty if the cluster does not need it.
+// Admin holds the administrator's credentials for a cluster that was taken over from etcd. A field is empty if the
+// cluster does not need it.
 type Admin struct {
 	// CA, Cert and Key are in PEM. Without a CA, the system's CAs verify the members.
 	CA, Cert, Key  []byte
 	User, Password string
 }
 
-// TLS returns the settings for the members that have an https URL.
+// TLS returns the client configuration for connecting to members that have an https URL.
 func (a Admin) TLS() (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if a.CA != nil {
@@ -57,7 +58,7 @@ func (d *Dir) writeAdmin(a Admin) (err error) {
 	return err
 }
 
-// Admin reads root's folder in a directory from etcd.
+// Admin reads the administrator's credentials from clients/root/, in a directory made by `init --from-etcd`.
 func (d *Dir) Admin() (a Admin, _ error) {
 	var login []byte
 	for name, into := range map[string]*[]byte{
@@ -79,7 +80,7 @@ func (d *Dir) Admin() (a Admin, _ error) {
 // Login returns the path of the file with the administrator's name and password.
 func (d *Dir) Login() string { return filepath.Join(d.ClientFolder(Root), loginFile) }
 
-// adminVariables returns the lines of admin.env that say who the administrator is.
+// adminVariables returns the lines of admin.env that set the administrator's credentials.
 func (d *Dir) adminVariables() (lines []string) {
 	var login Admin
 	if d.FromEtcd != nil {

@@ -15,15 +15,17 @@ import (
 	"troupe/proto/urltext"
 )
 
-// HostFiles are troupe.yaml, the certificates and the revocation lists in a host's /etc/troupe.
+// HostFiles holds the contents of troupe.yaml, the certificates and the revocation lists in one host's /etc/troupe.
 type HostFiles struct {
 	Files map[string][]byte
 	// Listed means that the cluster has a member on the host.
 	Listed bool
 }
 
-// Adopt brings an older copy of the directory up to date with what a lost one has delivered, and says what it has
-// taken. It takes only what its own CAs have signed. Repeating it finishes a failed run.
+// Adopt updates an older copy of the cluster directory after the newest copy was lost. It takes the members,
+// certificates and revocations that the lost copy has delivered to the hosts, and returns a description of each change.
+// It accepts only certificates and revocation lists that this directory's CAs have signed. If Adopt fails halfway,
+// calling it again completes the work.
 func (d *Dir) Adopt(hosts []HostFiles) (changes []string, _ error) {
 	for _, side := range []struct {
 		kind Kind
@@ -81,8 +83,12 @@ func (d *Dir) Adopt(hosts []HostFiles) (changes []string, _ error) {
 	return changes, errors.Join(d.saveMembers(), d.readSettings(d.Members))
 }
 
-// finishRevocations revokes the members that have only their peer certificate left. The hosts learn of that one's
-// revocation only after the member's removal, which the lost copy has not reached.
+// finishRevocations completes the revocations of members that the lost copy of the directory had begun.
+//
+// Suppose that the lost copy revoked m3. The hosts get the revocation of m3's server certificate at once, but the
+// revocation of its peer certificate only after m3 has been removed from the cluster. If the copy was lost in between,
+// Adopt finds only the first revocation. So finishRevocations revokes each member whose only unrevoked certificate is
+// its peer certificate.
 func (d *Dir) finishRevocations() (changes []string, _ error) {
 	for _, m := range slices.Clone(d.Members) {
 		if held := d.Held(m.Name); len(held) == 1 && held[0].Kind == Peer && d.CheckRevoking(m.Name) == nil {
@@ -102,7 +108,8 @@ func (d *Dir) holdsPeer(name string) bool {
 	})
 }
 
-// signed returns the certificate in a file, if the CA has signed it.
+// signed returns the certificate in data if data contains exactly one and this CA has signed it. Otherwise it returns
+// nil.
 func (a *authority) signed(data []byte) *x509.Certificate {
 	bundle, err := pemfile.ParseBundle(data)
 	if err != nil || len(bundle.List) != 1 || bundle.List[0].CheckSignatureFrom(a.certificate) != nil {
@@ -115,7 +122,8 @@ func sameKey(a, b *x509.Certificate) bool {
 	return bytes.Equal(a.RawSubjectPublicKeyInfo, b.RawSubjectPublicKeyInfo)
 }
 
-// revokeRenewals revokes the certificates that one copy has renewed, and whose key the other has revoked.
+// revokeRenewals revokes each certificate that has the same key as a revoked certificate. Such a pair arises if one
+// copy of the cluster directory has renewed a certificate, which keeps the key, while the other copy has revoked it.
 func (d *Dir) revokeRenewals(a *authority) (changes []string, _ error) {
 	var renewals []*x509.Certificate
 	for _, issued := range a.issued[1:] {
@@ -131,14 +139,16 @@ func (d *Dir) revokeRenewals(a *authority) (changes []string, _ error) {
 	return changes, a.revoke(renewals, d.now)
 }
 
-// adoptCertificate also renews the certificate in a folder.
+// adoptCertificate adds a certificate from a host to the CA's list of issued certificates, if the CA has signed it and
+// the list lacks it. If the certificate is a renewal of the one in the member's folder, it replaces that file too.
 func (d *Dir) adoptCertificate(a *authority, data []byte) ([]string, error) {
 	issued := a.signed(data)
 	if issued == nil || slices.ContainsFunc(a.issued, issued.Equal) {
 		return nil, nil
 	}
 	c := d.describe(a, issued)
-	if _, derived := generationOf(issued); !derived { // the lost copy may have delivered others before this one
+	// The serial number is random, so the lost copy may have issued earlier renewals that this copy cannot revoke.
+	if _, derived := generationOf(issued); !derived {
 		if err := d.noteUnseen(c.Name); err != nil {
 			return nil, err
 		}
@@ -176,10 +186,10 @@ func (d *Dir) adoptRevocations(a *authority, data []byte) ([]string, error) {
 	return []string{fmt.Sprintf("%d revocations of %s", len(missing), filepath.Base(a.stem))}, a.revoke(missing, d.now)
 }
 
-// setRevokedAside moves the folders whose certificates are revoked.
+// setRevokedAside moves the folder of each member or client whose certificate is revoked to revoked/.
 func (d *Dir) setRevokedAside() error {
 	for _, c := range d.Certificates() {
-		data, _ := os.ReadFile(filepath.Join(d.folder(c), c.Kind.CertFile())) // a folder may be gone
+		data, _ := os.ReadFile(filepath.Join(d.folder(c), c.Kind.CertFile())) // the folder may have been deleted
 		a := d.issuer(c.Kind)
 		if issued := a.signed(data); c.Kind != CA && issued != nil && a.revoked(issued) {
 			if err := d.setAside(d.describe(a, issued)); err != nil {
@@ -201,7 +211,8 @@ func (d *Dir) setAside(c Certificate) error {
 	return err
 }
 
-// memberOn returns the member that runs on a host, if the cluster lists it and its certificate is valid.
+// memberOn reconstructs a Member from a host's files. It returns false unless the cluster lists a member on that host,
+// and the host has an unrevoked peer certificate from this directory's CA.
 func (d *Dir) memberOn(h HostFiles) (Member, bool) {
 	issued := d.peerCA.signed(h.Files[Peer.CertFile()])
 	settings := ParseConfig(h.Files[ConfigFile]).Settings

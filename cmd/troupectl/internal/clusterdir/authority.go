@@ -20,11 +20,12 @@ import (
 const (
 	// AuthorityDays is how long a CA is valid.
 	AuthorityDays = 3650
-	// clockSkew dates certificates back, so that a host whose clock is behind accepts them.
+	// clockSkew is how far certificates are backdated, so that a host whose clock is behind accepts them.
 	clockSkew = time.Hour
 )
 
-// authority is a CA with its files: STEM.crt, STEM.key, STEM.crl, and STEM.issued with all that it has signed.
+// authority is a CA. Its files are STEM.crt, STEM.key, the revocation list STEM.crl, and STEM.issued, which contains
+// every certificate that the CA has signed.
 type authority struct {
 	stem        string
 	certificate *x509.Certificate
@@ -54,7 +55,8 @@ func createAuthority(stem, name string, now time.Time) (*authority, error) {
 	return a, a.revoke(nil, now)
 }
 
-// openAuthority does not read the key, which a list of the certificates does not need.
+// openAuthority reads a CA's certificates and revocation list. It does not read the private key, so that certificates
+// can be listed without that key.
 func openAuthority(stem string) (*authority, error) {
 	issued, err := pemfile.ReadBundle(stem + ".issued")
 	if err = cmp.Or(err, issued.Skipped); err != nil {
@@ -83,7 +85,7 @@ func (a *authority) readCRL() (*x509.RevocationList, error) {
 	return crl, crl.CheckSignatureFrom(a.certificate)
 }
 
-// signer returns the CA's key, if the CA can still sign.
+// signer reads the CA's private key. It fails if the CA has expired.
 func (a *authority) signer(now time.Time) (crypto.Signer, error) {
 	if now.After(a.certificate.NotAfter) {
 		return nil, fmt.Errorf(`%s.crt expired on %s; see "Rotate a CA" in docs/security.md`, a.stem,
@@ -97,10 +99,10 @@ func (a *authority) signer(now time.Time) (crypto.Signer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s.key: %w", a.stem, err)
 	}
-	return pair.PrivateKey.(crypto.Signer), nil // as every key that crypto/tls parses
+	return pair.PrivateKey.(crypto.Signer), nil // every key that crypto/tls parses is a crypto.Signer
 }
 
-// issue signs a certificate, which ends with the CA at the latest.
+// issue signs a certificate that is valid for the given days, but no longer than the CA itself.
 func (a *authority) issue(template *x509.Certificate, public crypto.PublicKey, now time.Time, days int,
 ) (*x509.Certificate, error) {
 	key, err := a.signer(now)
@@ -115,7 +117,8 @@ func (a *authority) issue(template *x509.Certificate, public crypto.PublicKey, n
 	return a.signAndRecord(template, public, key)
 }
 
-// signAndRecord stores a certificate before anybody gets it, so that each one in use can be revoked.
+// signAndRecord signs a certificate and adds it to STEM.issued before returning it. So every certificate in use is on
+// record, and can be revoked.
 func (a *authority) signAndRecord(template *x509.Certificate, public crypto.PublicKey, key crypto.Signer,
 ) (*x509.Certificate, error) {
 	der, err := x509.CreateCertificate(rand.Reader, template, a.certificate, public, key)
@@ -130,7 +133,7 @@ func (a *authority) signAndRecord(template *x509.Certificate, public crypto.Publ
 	return certificate, writeFile(a.stem+".issued", encodeCertificates(a.issued...), publicMode)
 }
 
-// revoke writes the next revocation list, which also has these certificates.
+// revoke signs and writes a new revocation list, with the previous entries and the given certificates.
 func (a *authority) revoke(certificates []*x509.Certificate, now time.Time) error {
 	key, err := a.signer(now)
 	if err != nil {

@@ -27,21 +27,21 @@ const (
 // Setup is what the operator chooses for all members of a new cluster.
 type Setup struct {
 	Settings Settings
-	// BackupURL turns the continuous backup on. CredentialsFile has the keys of its bucket.
+	// BackupURL turns the continuous backup on. CredentialsFile is the path of a file with the bucket's access keys.
 	BackupURL, CredentialsFile string
 
-	// etcd is set by CreateFromEtcd, and takes the place of the other fields.
+	// etcd is set only by CreateFromEtcd. The other fields are then unused.
 	etcd *EtcdCluster
 }
 
 var (
-	// hiddenFromService matches the directories that ProtectHome= hides.
+	// hiddenFromService matches the directories that systemd's ProtectHome= hides from the troupe service.
 	hiddenFromService = regexp.MustCompile(`^/(home|root|run/user)(/|$)`)
-	// unfitForUnit matches what systemd would take for quoting, or cannot read in a path.
+	// unfitForUnit matches the characters that systemd would interpret as quoting, or cannot read in a path.
 	unfitForUnit = regexp.MustCompile(`["'\\\pC]`)
 )
 
-// checkBackup refuses a backup that the members could not write.
+// checkBackup returns an error for backup options with which the members could not write the continuous backup.
 func (s Setup) checkBackup(local bool) error {
 	if s.BackupURL == "" {
 		if s.CredentialsFile != "" || s.Settings[keyEncryptTo] != nil {
@@ -82,8 +82,9 @@ func checkServiceDir(dir string) error {
 	return nil
 }
 
-// createBackup writes the secret key and the credentials, and adds the backup to the settings. Keys that the operator
-// has given can read the backup too.
+// createBackup generates the backup's encryption key, copies the bucket's credentials into the directory, and adds the
+// backup to the settings. Public keys that the operator has given in backup-encrypt-to are kept beside the generated
+// key, so their secret keys can decrypt the backup too.
 func (d *Dir) createBackup(setup Setup) error {
 	if setup.BackupURL == "" {
 		return nil
@@ -114,13 +115,13 @@ func (d *Dir) createBackup(setup Setup) error {
 	return writeFile(d.file(credentialsFile), credentials, secretMode)
 }
 
-// BackupURL returns where a new member writes the continuous backup, or "".
+// BackupURL returns the backup-url of the shared settings, or "" if the continuous backup is off.
 func (d *Dir) BackupURL() string { return d.settings.text(keyBackupURL) }
 
 // BackupKeyIsUnused reports whether a member with these settings encrypts its backup only to other keys than the
-// directory's. The operator may have those elsewhere.
+// directory's backup.key. That need not be a mistake, because the operator may keep the other secret keys elsewhere.
 func (d *Dir) BackupKeyIsUnused(s planner.Settings) bool {
-	identities, _ := continuous.ReadIdentities(d.BackupKey()) // the operator may keep that file offline too
+	identities, _ := continuous.ReadIdentities(d.BackupKey()) // the operator may keep backup.key offline
 	recipients := s.Text(keyEncryptTo)
 	return len(identities) > 0 && recipients != "" && !slices.ContainsFunc(identities, func(i age.Identity) bool {
 		key, isX25519 := i.(*age.X25519Identity)
@@ -131,7 +132,8 @@ func (d *Dir) BackupKeyIsUnused(s planner.Settings) bool {
 // BackupKey returns the path of the backup's secret key.
 func (d *Dir) BackupKey() string { return d.file(backupKeyFile) }
 
-// copyCredentials puts the bucket's keys into a member's folder, if its settings expect them there.
+// copyCredentials copies the bucket's access keys into a member's folder, if the shared settings expect that file in
+// /etc/troupe.
 func (d *Dir) copyCredentials(m Member) error {
 	if d.settings.text(keyCredentials) != deliveredCredentials {
 		return nil

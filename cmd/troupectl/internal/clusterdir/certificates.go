@@ -18,13 +18,15 @@ import (
 	"troupe/cmd/troupectl/internal/planner"
 )
 
-// memberPrefix begins a member's common name. A client's name has no colon, so no member passes for a user.
+// memberPrefix begins the common name in a member's certificates. A client's name cannot contain a colon, so a member's
+// certificate never authenticates as a client's user.
 const memberPrefix = "member:"
 
 // Kind is what a certificate is for.
 type Kind string
 
-// A member has a Server certificate for its client port, and a Peer certificate. Only the latter is from the peer CA.
+// The kinds of certificate. A member has a Server certificate for its client port, and a Peer certificate for its
+// peers. The peer CA signs Peer certificates, and the client CA signs Server and Client certificates.
 const (
 	CA     Kind = "ca"
 	Server Kind = "server"
@@ -52,14 +54,16 @@ type Certificate struct {
 	Expires time.Time `json:"expires"`
 	Revoked bool      `json:"revoked"`
 	Hosts   []string  `json:"hosts,omitempty"`
-	// NoUser marks a client's certificate without a common name. Its organizational unit holds Name instead.
+	// NoUser marks a client certificate without a common name, which therefore authenticates as no user. The certificate
+	// stores Name in its organizational unit instead.
 	NoUser bool `json:"no_user,omitempty"`
 
 	public crypto.PublicKey
 }
 
-// Certificates returns the CAs, and then the newest certificate of each name and kind. A valid one goes before a newer
-// one that is revoked, as Adopt can leave it.
+// Certificates returns the two CAs, followed by one certificate for each name and kind. That is the newest unrevoked
+// certificate, or the newest of all if every one is revoked. After Adopt, an unrevoked certificate can be older than a
+// revoked one.
 func (d *Dir) Certificates() []Certificate {
 	var authorities, leaves []Certificate
 	for _, a := range []*authority{d.clientCA, d.peerCA} {
@@ -100,20 +104,21 @@ func (d *Dir) describe(a *authority, issued *x509.Certificate) Certificate {
 	return c
 }
 
-// Held returns the unrevoked certificates of the named members and clients, or of all without a name.
+// Held returns the unrevoked certificates of the named members and clients. If no names are given, it returns the
+// unrevoked certificates of all members and clients.
 func (d *Dir) Held(names ...string) []Certificate {
 	return slices.DeleteFunc(d.Certificates(), func(c Certificate) bool {
 		return c.Kind == CA || c.Revoked || len(names) > 0 && !slices.Contains(names, c.Name)
 	})
 }
 
-// AddClient writes the folder of a client, which acts as the user of its name.
+// AddClient writes a client's folder, with a key and a certificate that authenticates as the user called name.
 func (d *Dir) AddClient(name string, days int) error {
 	return d.addClient(Certificate{Name: name, Kind: Client}, days)
 }
 
-// AddClientWithoutUser writes the folder of a client whose certificate only lets it connect. etcd's grpc-proxy and
-// etcd's JSON gateway refuse a certificate that names a user.
+// AddClientWithoutUser writes the folder of a client whose certificate allows a TLS connection but names no user.
+// etcd's grpc-proxy and etcd's JSON gateway need such a certificate, because they reject one that names a user.
 func (d *Dir) AddClientWithoutUser(name string, days int) error {
 	if name == Root {
 		return errors.New("root is the name of the administrator's certificate; choose another for one without a user")
@@ -133,7 +138,7 @@ func (d *Dir) addClient(c Certificate, days int) error {
 	return d.issueWithKey(c, days)
 }
 
-// CheckJoining says why the members cannot be added.
+// CheckJoining returns an error if the members cannot be added to the cluster directory.
 func (d *Dir) CheckJoining(joining ...Member) (err error) {
 	for _, m := range joining {
 		err = cmp.Or(err, d.checkUnused(m.Name, d.MemberFolder(m.Name), filepath.Join(d.file(dataFolder), m.Name)))
@@ -175,7 +180,8 @@ func (d *Dir) checkUnused(name string, folders ...string) error {
 	return nil
 }
 
-// checkSigners finds a missing key or an expired CA before anything is written.
+// checkSigners returns an error if a CA for these kinds has expired, or lacks its private key. Callers use it before
+// they write anything.
 func (d *Dir) checkSigners(kinds ...Kind) error {
 	for _, kind := range kinds {
 		if _, err := d.issuer(kind).signer(d.now); err != nil {
@@ -206,11 +212,12 @@ func (d *Dir) LacksKey(c Certificate) bool {
 }
 
 func (d *Dir) writeMember(m Member, a planner.BootstrapSettings, days int) error {
-	if err := d.copyCredentials(m); err != nil { // first, because it may find that they are missing
+	if err := d.copyCredentials(m); err != nil { // first, so that missing credentials leave no files behind
 		return err
 	}
 	config := d.Render(m, a)
-	digest := ParseConfig(config).Settings.Digest() // so that apply knows the file, also if a person delivers it
+	// Record the digest, so that apply recognizes this troupe.yaml as generated even if a person copies it to the host.
+	digest := ParseConfig(config).Settings.Digest()
 	if err := d.SaveRecord(d.record.Know(m.Host, digest).Know(planner.FolderPlace(m.Name), digest)); err != nil {
 		return err
 	}
@@ -275,8 +282,9 @@ func (d *Dir) issue(c Certificate, days int) error {
 	return writeFile(filepath.Join(d.folder(c), c.Kind.CertFile()), encodeCertificates(issued), publicMode)
 }
 
-// Renew replaces the certificates that Held returns for the names. Those of one member can gain further addresses. The
-// keys stay, so that no moment of a delivery pairs a certificate with the wrong key.
+// Renew issues a new certificate for each one that Held returns for the names. If names is a single member, further
+// adds addresses to that member's certificates. The private keys do not change, so a host never has a certificate with
+// the wrong key while the files are being delivered.
 func (d *Dir) Renew(names, further []string, days int) error {
 	for _, name := range names {
 		if len(d.Held(name)) == 0 {
@@ -303,7 +311,7 @@ func (d *Dir) Renew(names, further []string, days int) error {
 	return nil
 }
 
-// CheckRevoking says why the names cannot be revoked.
+// CheckRevoking returns an error if a name is unknown, or if revoking the names would leave no member.
 func (d *Dir) CheckRevoking(names ...string) error {
 	for _, name := range names {
 		if !slices.ContainsFunc(d.Certificates(), func(c Certificate) bool { return c.Kind != CA && c.Name == name }) {
@@ -319,8 +327,9 @@ func (d *Dir) CheckRevoking(names ...string) error {
 	return errors.New("that would leave no member; add another first")
 }
 
-// Revoke revokes every certificate that a name has had, because renewed ones share their key. It sets the name's
-// folder aside, drops it from the members, and returns its newest certificates. Repeating it finishes a failed run.
+// Revoke revokes every certificate that a member or client has ever had, because a renewed certificate has the same key
+// as its predecessors. It moves the name's folder to revoked/, removes the name from Members, and returns the name's
+// newest certificates. If Revoke fails halfway, calling it again completes the work.
 func (d *Dir) Revoke(name string) ([]Certificate, error) {
 	if err := d.CheckRevoking(name); err != nil {
 		return nil, err
@@ -348,7 +357,7 @@ func (d *Dir) Revoke(name string) ([]Certificate, error) {
 	return newest, d.saveMembers()
 }
 
-// revokeAll revokes c and its predecessors, and sets their folder aside.
+// revokeAll revokes all certificates that c's CA has issued for c's name, and moves that name's folder to revoked/.
 func (d *Dir) revokeAll(c Certificate) error {
 	a := d.issuer(c.Kind)
 	var all []*x509.Certificate

@@ -28,7 +28,7 @@ func ParseConfig(text []byte) planner.Config {
 		return planner.Config{Broken: strings.TrimPrefix(err.Error(), "--config-file: ")}
 	}
 	var values Settings
-	_ = json.Unmarshal(file.Folded, &values) // Parse has checked it
+	_ = json.Unmarshal(file.Folded, &values) // cannot fail: Parse has validated file.Folded
 	state := values.text(keyState)
 	role := values.text(keyRole)
 	c := planner.Config{Settings: planner.Settings{},
@@ -48,8 +48,9 @@ var (
 	stateOfLine = regexp.MustCompile(`(?m)^` + keyState + `:.*`)
 )
 
-// UpdateInitialCluster returns a troupe.yaml with another list of members and state. Its other lines stay, unless it
-// has a form in which those two are not lines of their own.
+// UpdateInitialCluster returns the troupe.yaml in text with new values for initial-cluster and initial-cluster-state.
+// Normally it replaces just those two lines, and keeps all others. If that does not give the intended settings, for
+// example because a value spans several lines, it encodes the whole file anew, without comments.
 func UpdateInitialCluster(text []byte, a planner.BootstrapSettings) []byte {
 	before := ParseConfig(text)
 	edited := membersLine.ReplaceAllLiteral(text, fmt.Appendf(nil, "%s: %q", keyMembers, a.Members))
@@ -79,7 +80,8 @@ func (d *Dir) folderConfig(m Member) planner.Config {
 	return ParseConfig(text)
 }
 
-// UpdateFolder brings the troupe.yaml in a member's folder up to date. With keep, the old one goes to replaced/.
+// UpdateFolder brings the troupe.yaml in a member's folder up to date. If keep is set, it saves a copy of the old file
+// in replaced/.
 func (d *Dir) UpdateFolder(m Member, a planner.BootstrapSettings, keep bool) error {
 	old, err := os.ReadFile(d.Config(m))
 	if err != nil {
@@ -98,5 +100,5 @@ func (d *Dir) UpdateFolder(m Member, a planner.BootstrapSettings, keep bool) err
 	return writeFile(d.Config(m), text, publicMode)
 }
 
-// StampLayout is the time in the name of what is moved aside.
+// StampLayout is the time format in the names of the files and folders that apply keeps, such as replaced settings.
 const StampLayout = "20060102T150405.000Z"

@@ -20,7 +20,8 @@ import (
 	"troupe/cmd/troupectl/internal/planner"
 )
 
-// Describe returns the directory's part of the planner's facts, with a host for each member.
+// Describe returns the part of the planner's input that comes from the cluster directory. The result has one Host for
+// each member, with only the address and the desired state filled in.
 func (d *Dir) Describe() (planner.World, error) {
 	dir := planner.Directory{Token: d.Token, Issued: map[string]bool{}, Record: d.record,
 		Lists: describeFiles(d.lists())}
@@ -67,7 +68,8 @@ func describeFiles(contents map[string][]byte) map[string]planner.File {
 	return files
 }
 
-// DescribeFile reads the serial numbers of a file that has only certificates, or one revocation list.
+// DescribeFile returns a file's digest. For a .crt file that contains only certificates, it adds their serial numbers
+// and hashes. For a .crl file with one revocation list, it adds the issuer and the revoked serial numbers.
 func DescribeFile(name string, data []byte) planner.File {
 	f := planner.File{Digest: fmt.Sprintf("%x", sha256.Sum256(data))}
 	if crl := parseCRL(data); crl != nil && strings.HasSuffix(name, ".crl") {
@@ -88,7 +90,7 @@ func DescribeFile(name string, data []byte) planner.File {
 
 func hashOf(c *x509.Certificate) string { return fmt.Sprintf("%x", sha256.Sum256(c.Raw)) }
 
-// parseCRL returns nil unless the data is one list, in PEM or DER.
+// parseCRL returns nil unless data is exactly one revocation list, in PEM or DER.
 func parseCRL(data []byte) *x509.RevocationList {
 	if blocks, _, err := pemfile.Decode(data); err == nil && len(blocks) == 1 {
 		data = blocks[0].Bytes
@@ -107,10 +109,12 @@ func (d *Dir) lists() map[string][]byte {
 // leftover matches the files in a folder that editors and file managers leave behind.
 var leftover = regexp.MustCompile(`^[.#]|~$|^troupe\.yaml`)
 
-// memberFiles returns the member's /etc/troupe, except troupe.yaml.
+// memberFiles returns the files that belong in a member's /etc/troupe, by name, except troupe.yaml.
 //
-// The folder's files count, because a rotation of the CAs begins there. ca/ has those that a deleted folder lacks,
-// except the keys. It also has the newest revocations, if a failed `cert revoke` has not reached the folder.
+// The files in members/NAME/ take precedence, because a rotation of the CAs begins by editing them. If that folder
+// lacks a certificate or a revocation list, for example because the folder was deleted, the file is rebuilt from ca/.
+// Private keys cannot be rebuilt. A revocation list in ca/ overrides the folder's list from the same issuer, because a
+// failed `cert revoke` may not have updated the folder.
 func (d *Dir) memberFiles(m Member) (map[string][]byte, error) {
 	files := d.lists()
 	files[CAFile] = encodeCertificates(d.clientCA.certificate)
@@ -146,7 +150,9 @@ func (d *Dir) memberFiles(m Member) (map[string][]byte, error) {
 	return files, nil
 }
 
-// Content returns a file of a planner.Step. A revoked member, which has no name here, only gets revocation lists.
+// Content returns the bytes of the file that a planner.Step describes as f. If f has no Digest, it is a peer revocation
+// list with only some of the revocations, which Content signs anew. For a revoked member, the argument member is "",
+// and only revocation lists are available.
 func (d *Dir) Content(member, name string, f planner.File) ([]byte, error) {
 	if f.Digest == "" {
 		der, err := d.peerCA.partialCRL(f.Serials, d.now)
@@ -168,7 +174,8 @@ func (d *Dir) Content(member, name string, f planner.File) ([]byte, error) {
 	return files[name], nil
 }
 
-// partialCRL signs a list with only some of the revocations.
+// partialCRL signs a revocation list that contains only the given serial numbers, and returns it in DER. apply uses it
+// to hold back the revocation of a member that has not been removed from the cluster yet.
 func (a *authority) partialCRL(serials []string, now time.Time) ([]byte, error) {
 	key, err := a.signer(now)
 	if err != nil {
@@ -181,7 +188,7 @@ func (a *authority) partialCRL(serials []string, now time.Time) ([]byte, error) 
 		ThisUpdate: a.crl.ThisUpdate, NextUpdate: a.crl.NextUpdate, RevokedCertificateEntries: entries}, a.certificate, key)
 }
 
-// Member returns the member with a name.
+// Member returns the member with the given name, and whether it exists.
 func (c Cluster) Member(name string) (Member, bool) {
 	if i := slices.IndexFunc(c.Members, func(m Member) bool { return m.Name == name }); i >= 0 {
 		return c.Members[i], true
@@ -189,9 +196,11 @@ func (c Cluster) Member(name string) (Member, bool) {
 	return Member{}, false
 }
 
-// FormerURLs returns where a revoked member may serve clients. Its folder has the port, if it was kept.
+// FormerURLs returns the client URLs at which a revoked member may still serve. It reads them from the member's
+// troupe.yaml in revoked/. If that file is gone, it combines the addresses in the member's certificate with the default
+// client port.
 func (d *Dir) FormerURLs(r planner.Revoked) (urls []string) {
-	folders, _ := fs.Glob(os.DirFS(d.Path), revokedFolder+"/"+r.Name+"-*") // a name has no character of a pattern
+	folders, _ := fs.Glob(os.DirFS(d.Path), revokedFolder+"/"+r.Name+"-*") // valid names contain no glob characters
 	for _, folder := range folders {
 		text, _ := os.ReadFile(filepath.Join(d.file(folder), ConfigFile))
 		if s := ParseConfig(text).Settings; s.Text("name") == r.Name {
@@ -207,7 +216,7 @@ func (d *Dir) FormerURLs(r planner.Revoked) (urls []string) {
 	return urls
 }
 
-// RootTLS returns the settings with which the administrator connects.
+// RootTLS returns a TLS client configuration with root's certificate and the CA from clients/root/.
 func (d *Dir) RootTLS() (*tls.Config, error) {
 	file := func(name string) string { return filepath.Join(d.ClientFolder(Root), name) }
 	pair, err := tls.LoadX509KeyPair(file(Client.CertFile()), file(Client.KeyFile()))
@@ -222,7 +231,8 @@ func (d *Dir) RootTLS() (*tls.Config, error) {
 	return &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{pair}, RootCAs: trusted.Pool()}, nil
 }
 
-// BackupCredentials returns the path of the bucket's keys on this machine, or "".
+// BackupCredentials returns the path of the file with the bucket's access keys in the cluster directory, or "" if the
+// shared settings do not use that file.
 func (d *Dir) BackupCredentials() string {
 	if d.settings.text(keyCredentials) != deliveredCredentials {
 		return ""
@@ -230,7 +240,7 @@ func (d *Dir) BackupCredentials() string {
 	return d.file(credentialsFile)
 }
 
-// CheckBackupDir refuses a directory that the service could not be given.
+// CheckBackupDir returns an error if the troupe service could not use dir for the continuous backup.
 func CheckBackupDir(dir string) error {
 	if !filepath.IsAbs(dir) {
 		return fmt.Errorf("backup-url must be the directory's full path, and not %q", dir)
@@ -238,14 +248,14 @@ func CheckBackupDir(dir string) error {
 	return checkServiceDir(dir)
 }
 
-// BackupDropIn returns the lines of a drop-in that lets the service write a backup in a directory. The minus of
-// ReadWritePaths= lets a member start without that directory.
+// BackupDropIn returns the lines of a systemd drop-in that lets the troupe service write its backup to dir. The "-"
+// before the path in ReadWritePaths= lets the member start even if dir does not exist.
 func BackupDropIn(dir string) []string {
 	dir = strings.ReplaceAll(dir, "%", "%%")
 	return []string{"[Unit]", `RequiresMountsFor="` + dir + `"`, "[Service]", `ReadWritePaths="-` + dir + `"`}
 }
 
-// DropInDir returns the directory for which BackupDropIn has made a text, if it has.
+// DropInDir is the inverse of BackupDropIn. generated reports whether text is exactly BackupDropIn's output for dir.
 func DropInDir(text string) (dir string, generated bool) {
 	_, dir, _ = strings.Cut(text, `RequiresMountsFor="`)
 	dir, _, _ = strings.Cut(dir, `"`)

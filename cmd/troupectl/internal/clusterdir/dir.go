@@ -1,25 +1,26 @@
-// Package clusterdir keeps the directory in which an administrator holds a cluster's CAs, certificates and settings.
-// It opens no connection.
+// Package clusterdir reads and writes the cluster directory, which `troupectl init` creates on the administrator's
+// machine. The directory holds a cluster's CAs, certificates and settings. The package opens no network connection.
 //
 //	admin.env           variables for troupectl and etcdctl, with root's certificate
 //	settings.yaml       the settings of all members
-//	settings-NAME.yaml  those of one member, which take their place
-//	delivered           what apply has done or begun
+//	settings-NAME.yaml  the settings of one member, which override settings.yaml
+//	delivered           the record of what apply has done or begun
 //	restore-users       the running cluster's users, during apply --restore --users=latest
 //	backup.key          the secret key of the continuous backup
-//	backup-s3           the keys of its bucket
-//	before-troupe.db    the snapshot of etcd, from before apply has stopped it
-//	steps.txt           what init has printed
-//	ca/                 both CAs, all certificates that they have signed or revoked, cluster.json, and unseen
-//	members/NAME/       a member's /etc/troupe
+//	backup-s3           the access keys of the backup's bucket
+//	before-troupe.db    a snapshot of etcd, taken before apply stopped the first etcd member
+//	steps.txt           the setup steps that init has printed
+//	ca/                 both CAs, the certificates that they have signed or revoked, cluster.json, and unseenFile
+//	members/NAME/       the files for a member's /etc/troupe
 //	clients/NAME/       a client's certificate and key, and the CA's certificate
 //	revoked/            the folders of revoked members and clients
-//	replaced/           edited settings from the members' folders, which apply has replaced
+//	replaced/           hand-edited troupe.yaml files from members/, which apply has replaced
 //	recovery/           the snapshots of an unfinished apply --recover
 //	data/NAME/          the data of a member in a local cluster
 //
-// The settings and the backup's keys lie outside ca/, which a rotation of the CAs replaces. The folders of members and
-// clients may be edited, or deleted once delivered, but apply needs root's.
+// The settings and the backup's keys lie outside ca/, because a rotation of the CAs replaces that folder. The
+// administrator may edit the folders of members and clients, or delete them once they are delivered. The exception is
+// clients/root/, which apply needs.
 package clusterdir
 
 import (
@@ -40,7 +41,7 @@ import (
 	"troupe/cmd/troupectl/internal/planner"
 )
 
-// Root is the administrator's user.
+// Root is the administrator's user name.
 const Root = "root"
 
 // DefaultPath is the default of --dir.
@@ -74,28 +75,29 @@ const (
 type Cluster struct {
 	Members []Member `json:"members"`
 	Token   string   `json:"token"`
-	// Kubernetes leaves compaction to the API server.
+	// Kubernetes marks a cluster that stores Kubernetes' data. Its members get no automatic compaction by default, because
+	// the API server compacts.
 	Kubernetes bool `json:"kubernetes"`
-	// Local means that the members run from their folders, instead of /etc/troupe.
+	// Local means that the members run on this machine, with the files in members/NAME/ instead of /etc/troupe.
 	Local bool `json:"local"`
-	// Days is how long the first certificates were valid. It is 0 in a directory of release 0.9.0.
+	// Days is the validity, in days, of the certificates that init issued. It is 0 in a directory from release 0.9.0.
 	Days int `json:"days,omitempty"`
 	// FromEtcd is nil unless the directory is from init --from-etcd.
 	FromEtcd *FromEtcd `json:"from_etcd,omitempty"`
 }
 
-// Dir is an open directory. Other processes wait for it until Close.
+// Dir is an open cluster directory. It holds a file lock, which keeps other processes out until Close.
 type Dir struct {
 	Cluster
-	// Path is as the user gave it.
+	// Path is the directory's path as the user gave it. It is made absolute only if a printed command would misread it.
 	Path string
-	// Warnings name the parts of the settings that do not count.
+	// Warnings describe the settings and settings files that are ignored.
 	Warnings []string
 
 	settings Settings
-	// own has the settings of single members, by name.
+	// own holds the content of each settings-NAME.yaml, by member name.
 	own map[string]Settings
-	// misread has what YAML drops or changes in each settings file, by path.
+	// misread holds, for each settings file's path, messages about text that YAML parsing drops or changes.
 	misread          map[string][]string
 	record           planner.Record
 	absolute         string
@@ -104,7 +106,8 @@ type Dir struct {
 	lock             *fileutil.LockedFile
 }
 
-// Create fills a new or empty directory for a cluster, to which it gives a token. After a failure it is empty.
+// Create fills a new or empty directory for a cluster, and generates the cluster's initial-cluster-token. If it fails,
+// it removes what it has written.
 func Create(path string, c Cluster, setup Setup, now time.Time, days int) (*Dir, error) {
 	if err := cmp.Or(checkMembers(c.Members), setup.checkBackup(c.Local)); err != nil {
 		return nil, err
@@ -120,7 +123,7 @@ func Create(path string, c Cluster, setup Setup, now time.Time, days int) (*Dir,
 		return nil, fmt.Errorf("%s is not empty, and nothing was changed; choose another --dir, or see "+
 			`"troupectl cert --help" to add to a cluster`, path)
 	}
-	if err := os.Mkdir(filepath.Join(path, caFolder), folderMode); err != nil { // only one of two runs gets further
+	if err := os.Mkdir(filepath.Join(path, caFolder), folderMode); err != nil { // of two concurrent calls, one fails here
 		return nil, err
 	}
 	d, err := lockDir(path, now, fileutil.LockFile)
@@ -152,7 +155,7 @@ func (d *Dir) fill(setup Setup, days int) (err error) {
 	if err := d.checkNewSettings(); err != nil {
 		return err
 	}
-	id := rand.Text()[:8] // tells CAs apart in logs, and in a bundle during a rotation
+	id := rand.Text()[:8] // distinguishes the CAs in logs, and in a bundle of old and new CAs during a rotation
 	if d.clientCA, err = createAuthority(d.file(clientCAStem), pemfile.InitClientCA+id, d.now); err != nil {
 		return err
 	}
@@ -176,7 +179,8 @@ func (d *Dir) fill(setup Setup, days int) (err error) {
 // Open opens a directory that Create has filled.
 func Open(path string, now time.Time) (*Dir, error) { return open(path, now, fileutil.LockFile) }
 
-// OpenWhole is Open for apply. It also reads the settings and the record, and does not wait for another process.
+// OpenWhole is the variant of Open that apply uses. It also reads the settings files and the record of earlier runs of
+// apply. If another process has locked the directory, OpenWhole fails instead of waiting.
 func OpenWhole(path string, now time.Time) (*Dir, error) {
 	d, err := open(path, now, fileutil.TryLockFile)
 	if errors.Is(err, fileutil.ErrLocked) {
@@ -191,7 +195,7 @@ func OpenWhole(path string, now time.Time) (*Dir, error) {
 	return d, nil
 }
 
-// InUse reports whether Open would wait.
+// InUse reports whether another process has locked the directory, so that Open would wait.
 func InUse(path string) bool {
 	lock, err := fileutil.TryLockFile(filepath.Join(path, lockFile), os.O_WRONLY, secretMode)
 	if err == nil {
@@ -224,7 +228,7 @@ func lockDir(path string, now time.Time, lock locker) (d *Dir, err error) {
 		return nil, err
 	}
 	if strings.HasPrefix(filepath.Clean(path), "-") || strings.Contains(path, ":") {
-		d.Path = d.absolute // printed commands would take it for a flag or a host
+		d.Path = d.absolute // a printed command would mistake the path for a flag or for HOST:PATH
 	}
 	d.lock, err = lock(d.file(lockFile), os.O_CREATE|os.O_WRONLY, secretMode)
 	return d, err
@@ -263,18 +267,19 @@ func (d *Dir) MemberFolder(name string) string { return filepath.Join(d.Path, me
 // ClientFolder returns the path of a client's folder.
 func (d *Dir) ClientFolder(name string) string { return filepath.Join(d.Path, clientsFolder, name) }
 
-// Variables returns the path of the administrator's file of variables.
+// Variables returns the path of admin.env, the administrator's file of environment variables.
 func (d *Dir) Variables() string { return d.file(variablesFile) }
 
 // Steps returns the path of the file that SaveSteps writes.
 func (d *Dir) Steps() string { return d.file(stepsFile) }
 
-// SaveSteps keeps the steps that start the cluster, because init cannot be repeated.
+// SaveSteps saves the instructions for starting the cluster in steps.txt, because init cannot be run again to print
+// them.
 func (d *Dir) SaveSteps(text []byte) error { return writeFile(d.Steps(), text, publicMode) }
 
 func (d *Dir) file(name string) string { return filepath.Join(d.Path, name) }
 
-// saveMembers writes the two files that list the members.
+// saveMembers writes the two files that list the members: admin.env and cluster.json.
 func (d *Dir) saveMembers() error {
 	if err := d.writeVariables(); err != nil {
 		return err
@@ -286,7 +291,7 @@ func (d *Dir) saveMembers() error {
 	return writeFile(d.file(clusterFile), append(data, '\n'), secretMode)
 }
 
-// writeFile replaces a file in one step, so that neither a crash nor a running member sees a part of it.
+// writeFile replaces a file atomically, so that a crash leaves no partial file, and a running member never reads one.
 func writeFile(path string, data []byte, mode fs.FileMode) error {
 	folder := filepath.Dir(path)
 	if err := os.MkdirAll(folder, folderMode); err != nil {

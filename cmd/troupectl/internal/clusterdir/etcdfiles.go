@@ -16,7 +16,7 @@ import (
 	"troupe/cmd/troupectl/internal/planner"
 )
 
-// The copies of etcd's main TLS files, in a member's folder and in /etc/troupe.
+// The names under which copies of etcd's main TLS files are kept, in a member's folder and in /etc/troupe.
 const (
 	EtcdServerCert = "etcd-server.crt"
 	EtcdServerKey  = "etcd-server.key"
@@ -28,11 +28,12 @@ const (
 
 var (
 	etcdFile = regexp.MustCompile(`["=]` + ConfigDir + `/(etcd-[\w.-]+)`)
-	// commonEtcdFile matches the files that do not depend on the member's address.
+	// commonEtcdFile matches the names of the files that do not depend on a member's address: CA certificates, revocation
+	// lists and JWT keys.
 	commonEtcdFile = regexp.MustCompile(`ca\.crt$|-crl$|^etcd-jwt-`)
 )
 
-// etcdFilesIn returns the copies of etcd's files that the settings name.
+// etcdFilesIn returns the names of the /etc/troupe/etcd-* files that the settings refer to.
 func etcdFilesIn(s planner.Settings) (names []string) {
 	for _, value := range s {
 		for _, match := range etcdFile.FindAllStringSubmatch(value, -1) {
@@ -42,7 +43,8 @@ func etcdFilesIn(s planner.Settings) (names []string) {
 	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
-// MissingEtcdFiles returns the files that a member's settings name, and that its folder lacks.
+// MissingEtcdFiles returns the names of the etcd-* files that a member's settings refer to, but that the member's
+// folder lacks.
 func (d *Dir) MissingEtcdFiles(m Member) []string {
 	return slices.DeleteFunc(etcdFilesIn(ParseConfig(d.Render(m, planner.BootstrapSettings{})).Settings),
 		func(name string) bool {
@@ -51,7 +53,9 @@ func (d *Dir) MissingEtcdFiles(m Member) []string {
 		})
 }
 
-// inheritEtcdFiles gives a joining member the CAs of the others, and the certificates of a predecessor at its address.
+// inheritEtcdFiles copies missing etcd-* files into the folder of a joining member. Files that all members share, such
+// as CA certificates, come from another member's folder. The member's own certificates and keys come from the folder of
+// a revoked member at the same address, if there is one.
 func (d *Dir) inheritEtcdFiles(m Member) error {
 	predecessor := d.revokedFolderAt(m.Host)
 	for _, name := range d.MissingEtcdFiles(m) {
@@ -80,7 +84,7 @@ func (d *Dir) inheritEtcdFiles(m Member) error {
 	return nil
 }
 
-// revokedFolderAt returns the folder of the member at an address that was revoked last, or "".
+// revokedFolderAt returns the folder in revoked/ of the most recent member at the address, or "" if there is none.
 func (d *Dir) revokedFolderAt(address string) string {
 	files, _ := fs.Glob(os.DirFS(d.Path), revokedFolder+"/*/"+Peer.CertFile()) // the pattern is valid
 	for _, issued := range slices.Backward(d.peerCA.issued[1:]) {
@@ -94,9 +98,11 @@ func (d *Dir) revokedFolderAt(address string) string {
 	return ""
 }
 
-// checkFormerAddress refuses own settings that still have the address of a revoked member with this name.
+// checkFormerAddress guards against an outdated settings-NAME.yaml. Suppose that m3, which came from etcd, was revoked,
+// and that a new m3 joins at another address. If settings-m3.yaml still contains the old address, checkFormerAddress
+// returns an error.
 func (d *Dir) checkFormerAddress(m Member) error {
-	text, _ := os.ReadFile(d.OwnSettingsFile(m.Name)) // without the file there is nothing to refuse
+	text, _ := os.ReadFile(d.OwnSettingsFile(m.Name)) // a missing file contains no old address
 	for address, h := range d.FromEtcd.Hosts {
 		named := regexp.MustCompile(`//\[?` + regexp.QuoteMeta(address) + `\]?:`)
 		if h.Settings.Text("name") == m.Name && address != m.Host && named.Match(text) {
@@ -107,7 +113,8 @@ func (d *Dir) checkFormerAddress(m Member) error {
 	return nil
 }
 
-// checkEtcdFiles refuses renewed or new files with which a member could not start, or would lose its peers.
+// checkEtcdFiles checks the etcd-* certificates and keys in a member's folder, which the operator renews by hand. It
+// returns an error if the member could not start with them, or if its peers would reject its certificate.
 func (d *Dir) checkEtcdFiles(m Member, folders map[string]map[string][]byte) error {
 	files := folders[m.Name]
 	refuse := func(name string, err error) error {
@@ -128,7 +135,7 @@ func (d *Dir) checkEtcdFiles(m Member, folders map[string]map[string][]byte) err
 		}
 	}
 	chain, err := pemfile.ParseBundle(files[EtcdPeerCert])
-	if err != nil || m.PlainPeers || len(d.Members) == 1 { // the planner asks for a file that is missing
+	if err != nil || m.PlainPeers || len(d.Members) == 1 { // the planner reports a missing file
 		return nil
 	}
 	if err := chain.List[0].VerifyHostname(m.Host); err != nil {
@@ -143,7 +150,8 @@ func (d *Dir) checkEtcdFiles(m Member, folders map[string]map[string][]byte) err
 	return nil
 }
 
-// EtcdCertificates returns the certificates that the members and the administrator use in a cluster from etcd.
+// EtcdCertificates returns the CAs and certificates that the members and the administrator use in a cluster that was
+// taken over from etcd.
 func (d *Dir) EtcdCertificates() []Certificate {
 	authorities, leaves := []Certificate{}, []Certificate{}
 	read := func(folder, file, name string, kind Kind) {

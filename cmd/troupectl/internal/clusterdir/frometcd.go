@@ -16,8 +16,9 @@ import (
 	"troupe/proto/urltext"
 )
 
-// A directory from `init --from-etcd` has CAs and certificates like any other, but they only identify the hosts to
-// apply. The members serve with copies of etcd's files, whose CA stays with the operator.
+// A directory made by `init --from-etcd` has its own CAs and certificates like any other cluster directory, but apply
+// uses them only to recognize which member a host belongs to. For TLS, the members use copies of etcd's certificates
+// and keys. The private key of the CA that signed those stays with the operator, outside the directory.
 
 // The sections of troupe.yaml that have the TLS settings.
 const (
@@ -25,13 +26,14 @@ const (
 	PeerSection   = "peer-transport-security"
 )
 
-// FromEtcd is what init has read of a running etcd cluster. It never changes afterwards.
+// FromEtcd holds what `init --from-etcd` has read from the running etcd cluster. It never changes afterwards.
 type FromEtcd struct {
 	// Release is etcd's major and minor version, such as 3.5.
 	Release string `json:"release"`
-	// Sections has the TLS sections of every member that has none in its own settings.
+	// Sections holds the default TLS sections of troupe.yaml, by section name. A member gets each of them unless its
+	// settings-NAME.yaml has that section.
 	Sections map[string]Settings `json:"sections,omitempty"`
-	// Hosts are by the address of their member.
+	// Hosts maps each member's address to the etcd installation there.
 	Hosts map[string]EtcdHost `json:"hosts"`
 }
 
@@ -41,28 +43,29 @@ type EtcdHost struct {
 	DataDir string `json:"data_dir"`
 	// Owner is the user and the group of the data, as chown takes them.
 	Owner string `json:"owner"`
-	// ClientURL is where init has reached the member.
+	// ClientURL is the URL at which init reached the member.
 	ClientURL string `json:"client_url"`
 	// ConfigFile is etcd's --config-file, if it has one.
 	ConfigFile string `json:"config_file,omitempty"`
-	// Digests identify etcd's settings, by the unit or file that has them.
+	// Digests maps the systemd unit, and each file with etcd's settings, to a digest of those settings. apply uses the
+	// digests to detect changes since init.
 	Digests map[string]string `json:"digests"`
-	// Files has the paths of the certificates and keys, by the names of their copies in the member's folder.
+	// Files maps the name of each copy in the member's folder to the path of the original certificate or key on the host.
 	Files map[string]string `json:"files,omitempty"`
-	// Settings are those of the troupe.yaml that init has written.
+	// Settings are the values in the troupe.yaml that init wrote for this member.
 	Settings planner.Settings `json:"settings"`
 }
 
-// EtcdMember is a member of the running etcd, with its settings as those of troupe.
+// EtcdMember is a member of the running etcd cluster, with its settings converted to the keys of troupe.yaml.
 type EtcdMember struct {
 	Member
 	Installation EtcdHost
 	Settings     Settings
-	// Contents are those of Installation.Files.
+	// Contents holds the content of each file in Installation.Files, under the same name.
 	Contents map[string][]byte
 }
 
-// EtcdCluster is everything from which CreateFromEtcd makes a directory.
+// EtcdCluster describes a running etcd cluster. It is the input of CreateFromEtcd.
 type EtcdCluster struct {
 	Release string
 	Members []EtcdMember
@@ -78,8 +81,9 @@ func CreateFromEtcd(path string, etcd EtcdCluster, now time.Time) (*Dir, error) 
 	return Create(path, c, Setup{etcd: &etcd}, now, AuthorityDays)
 }
 
-// divideSettings puts the values that all members have into settings.yaml, and the others into settings-NAME.yaml.
-// The first member's TLS sections become those that Render writes, so that a later member gets them too.
+// divideSettings writes the settings on which all members agree to settings.yaml, and the remaining settings to each
+// member's settings-NAME.yaml. The first member's TLS sections become the default that Render writes, so that a member
+// which joins later gets them too.
 func (d *Dir) divideSettings(members []EtcdMember) error {
 	d.settings, d.own = Settings{}, map[string]Settings{}
 	d.FromEtcd.Sections = map[string]Settings{}
@@ -102,7 +106,7 @@ func (d *Dir) divideSettings(members []EtcdMember) error {
 		maps.DeleteFunc(own, func(key string, value json.RawMessage) bool { return generated[key] == string(value) })
 		for key := range generated {
 			if m.Settings[key] == nil && key != "data-dir" && CheckKey(key, false) == nil {
-				own[key] = json.RawMessage("null") // etcd has its default here
+				own[key] = json.RawMessage("null") // etcd ran with this key's default, so omit the generated value
 			}
 		}
 		if len(own) == 0 {
@@ -117,8 +121,9 @@ func (d *Dir) divideSettings(members []EtcdMember) error {
 	return writeFile(d.SettingsFile(), append([]byte(settingsHeader), d.settings.encode()...), secretMode)
 }
 
-// bindsOneHost reports whether a setting listens on an address that other hosts lack. In a cluster of one, nothing else
-// shows that a later member must not get it.
+// bindsOneHost reports whether key is a listen-* setting with a specific IP address, which other hosts do not have.
+// Such a setting must stay out of settings.yaml, or a member that joins later would get it. With several members the
+// values differ anyway, but in a one-member cluster only this check detects the case.
 func bindsOneHost(key string, s Settings) bool {
 	urls := strings.Split(s.text(key), ",")
 	return strings.HasPrefix(key, "listen-") && slices.ContainsFunc(urls, func(text string) bool {
@@ -131,7 +136,8 @@ func bindsOneHost(key string, s Settings) bool {
 	})
 }
 
-// fillFromEtcd writes the folders. The record says that the cluster has run, so apply never bootstraps it.
+// fillFromEtcd writes the folders of the members and of root. It records the cluster as already bootstrapped, so that
+// apply never bootstraps a new cluster from this directory.
 func (d *Dir) fillFromEtcd(etcd *EtcdCluster) error {
 	d.record.Bootstrapped = true
 	initial := planner.BootstrapSettings{Members: d.InitialCluster()}
@@ -157,7 +163,8 @@ func (d *Dir) fillFromEtcd(etcd *EtcdCluster) error {
 	return d.saveMembers()
 }
 
-// etcdSections returns the lines of the TLS sections that a member's own settings do not replace.
+// etcdSections returns the YAML lines of the default TLS sections, except for a section that the member's
+// settings-NAME.yaml replaces.
 func (d *Dir) etcdSections(m Member) (lines []string) {
 	for _, name := range []string{ClientSection, PeerSection} {
 		if section := d.FromEtcd.Sections[name]; section != nil && d.own[m.Name][name] == nil {
@@ -178,7 +185,8 @@ func (c Cluster) EtcdHost(address string) (h EtcdHost, found bool) {
 	return h, found
 }
 
-// describeEtcd adds what the planner must know about the etcd from which the cluster comes.
+// describeEtcd adds the facts about the original etcd cluster to the planner's input, if the directory was made by
+// `init --from-etcd`.
 func (d *Dir) describeEtcd(w *planner.World) {
 	if d.FromEtcd == nil {
 		return

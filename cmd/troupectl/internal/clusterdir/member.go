@@ -21,34 +21,37 @@ const (
 )
 
 var (
-	// A name is also a folder, and with memberPrefix a common name, which has at most 64 characters.
+	// validName matches the names of members and clients. A name must be usable as a folder name. Together with
+	// memberPrefix, it must also fit the 64 characters of a certificate's common name.
 	validName = regexp.MustCompile(`^\w[\w.@-]{0,55}$`)
-	// The last label of a host name is not a number, so a mistyped IPv4 address does not pass as one.
+	// A host name must match validHost, and must not match numericHost. The latter rejects a name whose last label is a
+	// number, so that a mistyped IPv4 address is not accepted as a host name.
 	validHost   = regexp.MustCompile(`^(\w[\w-]{0,62}\.)*\w[\w-]{0,62}$`)
 	numericHost = regexp.MustCompile(`(^|\.)\d+$`)
 	bracketed   = regexp.MustCompile(`^\[([^\]]*)\](:.*)?$`)
 )
 
-// Member says where a member runs.
+// Member holds a member's name and network addresses.
 type Member struct {
 	Name string `json:"name"`
-	// Host is the name or IP address in its advertised URLs.
+	// Host is the host name or IP address in the member's advertised URLs.
 	Host       string `json:"host"`
 	ClientPort uint16 `json:"client_port"`
 	PeerPort   uint16 `json:"peer_port"`
-	// Further are the other names and addresses of its first certificates.
+	// Further lists the additional host names and IP addresses that the member's first certificates were issued for.
 	Further []string `json:"further_addresses,omitempty"`
 
-	// The rest is set only in a cluster from etcd. PlainClients and PlainPeers mean http in place of https.
+	// The remaining fields are set only in a cluster that was taken over from etcd. PlainClients and PlainPeers mean that
+	// the client URL and the peer URL use http instead of https.
 	PlainClients bool `json:"plain_clients,omitempty"`
 	PlainPeers   bool `json:"plain_peers,omitempty"`
-	// ClientHost is the host in the client URL, if that is not Host.
+	// ClientHost is the host in the client URL if that differs from Host, and is otherwise empty.
 	ClientHost string `json:"client_host,omitempty"`
-	// EtcdID is the ID of a member that ran etcd at init.
+	// EtcdID is the member's ID if the member ran etcd when init read the cluster. It is 0 for a member that joined later.
 	EtcdID uint64 `json:"etcd_id,omitempty,string"`
 }
 
-// ParseMember parses an argument in MemberSyntax. The peer port defaults to the one after the client port.
+// ParseMember parses an argument in MemberSyntax. The peer port defaults to the client port plus one.
 func ParseMember(argument string) (Member, error) {
 	m, err := parseMember(argument)
 	if err != nil {
@@ -160,7 +163,7 @@ func (m Member) PeerURL() string { return m.peerURLAt(m.Host) }
 func (m Member) clientURLAt(host string) string { return memberURL(m.PlainClients, host, m.ClientPort) }
 func (m Member) peerURLAt(host string) string   { return memberURL(m.PlainPeers, host, m.PeerPort) }
 
-// Loopback reports whether only the member's own machine can reach it.
+// Loopback reports whether Host is a loopback address, which only the member's own machine can reach.
 func (m Member) Loopback() bool { return m.Host == "localhost" || net.ParseIP(m.Host).IsLoopback() }
 
 func memberURL(plain bool, host string, port uint16) string {
@@ -171,9 +174,12 @@ func memberURL(plain bool, host string, port uint16) string {
 	return scheme + net.JoinHostPort(host, strconv.Itoa(int(port)))
 }
 
-// listenURLs uses all addresses where one cannot be bound: a name, or a further address, which may be a balancer's.
+// listenURLs returns the values of listen-client-urls and listen-peer-urls. Unless Host is a loopback address, it
+// listens on 0.0.0.0 in two cases:
+//   - Host is a name, which cannot be bound. Both ports then use 0.0.0.0.
+//   - The member has Further addresses, which may belong to a load balancer. The client port then uses 0.0.0.0.
 func (m Member) listenURLs() (client, peer string) {
-	const all = "0.0.0.0" // includes IPv6
+	const all = "0.0.0.0" // a listener on this address accepts IPv6 too
 	switch {
 	case m.Loopback():
 		return m.ClientURL(), m.PeerURL()
@@ -185,8 +191,9 @@ func (m Member) listenURLs() (client, peer string) {
 	return m.ClientURL() + "," + m.clientURLAt("127.0.0.1"), m.PeerURL()
 }
 
-// hosts returns what a certificate of the member names. Local tools connect to loopback, and a member at any loopback
-// address calls its peers from the first.
+// hosts returns the host names and IP addresses for the member's certificate of a kind. A Server certificate always
+// includes loopback, because tools on the member's host connect there. A Peer certificate includes loopback only if
+// Host is a loopback address, because a member at 127.0.0.2, for example, connects to its peers from 127.0.0.1.
 func (m Member) hosts(kind Kind) []string {
 	hosts := append([]string{m.Host}, m.Further...)
 	if kind == Server || m.Loopback() {
@@ -195,7 +202,7 @@ func (m Member) hosts(kind Kind) []string {
 	return hosts
 }
 
-// checkMembers refuses members that cannot form one cluster.
+// checkMembers returns an error if the members cannot form one cluster.
 func checkMembers(members []Member) error {
 	for i, m := range members {
 		if err := checkName(m.Name); err != nil {

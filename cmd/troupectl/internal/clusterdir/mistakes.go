@@ -14,40 +14,43 @@ import (
 	"troupe/cmd/troupectl/internal/planner"
 )
 
-// topLevelTLSKey matches the TLS keys that count only inside a member's client- or peer-transport-security.
+// topLevelTLSKey matches the TLS keys that belong inside client-transport-security or peer-transport-security, and are
+// a mistake at the top level of troupe.yaml.
 var topLevelTLSKey = regexp.MustCompile(
 	`^((peer-)?(cert|key|trusted-ca)-file|(client|peer)-crl-file|(peer-)?client-cert-auth|allowed-(cn|hostname))$`)
 
-// revocationLists are the two lists of a member. Flag is also the list's key inside Section.
+// revocationLists describes the two revocation lists that a member loads.
 var revocationLists = []RevocationList{
 	{Section: "client-transport-security", Flag: "client-crl-file", File: ClientCRLFile},
 	{Section: "peer-transport-security", Flag: "peer-crl-file", File: PeerCRLFile},
 }
 
-// RevocationList says where a member's settings name one of the lists, and which file of /etc/troupe that should be.
+// RevocationList describes how a member's settings refer to a revocation list. Flag is the name of the daemon's flag,
+// and also the key inside the troupe.yaml section Section. File is the file in /etc/troupe that the key should name.
 type RevocationList struct{ Section, Flag, File string }
 
-// RevocationLists returns the clients' list and the peers' list.
+// RevocationLists returns the descriptions of the client and the peer revocation list.
 func RevocationLists() []RevocationList { return slices.Clone(revocationLists) }
 
-// In reports whether the settings make a member load the list that apply delivers.
+// In reports whether a member with the settings s loads the revocation list that apply delivers.
 func (l RevocationList) In(s planner.Settings) bool {
 	return cmp.Or(l.section(s).text(l.Flag), s.Text(l.Flag)) == ConfigDir+"/"+l.File
 }
 
-// isAtTopLevel reports whether the list's key stands outside its section and applies, because the section lacks it.
+// isAtTopLevel reports whether the key l.Flag is set at the top level of troupe.yaml and takes effect there. It takes
+// effect only if l.Section does not have the key.
 func (l RevocationList) isAtTopLevel(s planner.Settings) bool {
 	return s.Text(l.Flag) != "" && l.section(s)[l.Flag] == nil
 }
 
-// section returns nil if the settings have no such section.
+// section returns the content of l.Section, or nil if the settings have no such section.
 func (l RevocationList) section(s planner.Settings) (section Settings) {
-	_ = json.Unmarshal([]byte(s[l.Section]), &section) // troupe check refuses a section that is no map
+	_ = json.Unmarshal([]byte(s[l.Section]), &section) // `troupe check` reports a section that is not a map
 	return section
 }
 
-// mistakes returns the reasons why a member must not get its settings, each with its remedy. The daemon would start
-// with most of these settings, but would not do what the operator meant.
+// mistakes returns a message, with the fix, for each operator error in a member's settings. apply does not deliver
+// settings with such an error. The daemon would start with most of them, but would not do what the operator meant.
 func (d *Dir) mistakes(m Member, s planner.Settings) []string {
 	own := d.OwnSettingsFile(m.Name)
 	found := slices.Concat(d.misread[d.SettingsFile()], d.misread[own], valueMistakes(s))
@@ -76,7 +79,7 @@ func misplacedTLSKey(key, file string) string {
 
 func valueMistakes(s planner.Settings) (found []string) {
 	retention := s.Text("auto-compaction-retention")
-	period, _ := time.ParseDuration(strings.TrimSpace(retention)) // a plain number is no duration
+	period, _ := time.ParseDuration(strings.TrimSpace(retention)) // a plain number yields 0
 	if s.Text("auto-compaction-mode") == "revision" && period > 0 {
 		found = append(found, fmt.Sprintf("auto-compaction-mode is revision, but auto-compaction-retention is the "+
 			"duration %s, so nothing would ever be compacted. Set auto-compaction-retention to a number of revisions, "+
@@ -89,8 +92,9 @@ func valueMistakes(s planner.Settings) (found []string) {
 	return found
 }
 
-// misreadIn returns what YAML drops or changes in a settings file. The daemon cannot notice that, because a member's
-// troupe.yaml gets only the parsed values.
+// misreadIn returns a message for each part of a settings file that YAML parsing drops or changes: a second document,
+// or a number that is not read as written. The daemon cannot detect these, because a member's troupe.yaml contains only
+// the parsed values.
 func misreadIn(file *configfile.File) (found []string) {
 	if file.HasLaterDocument() {
 		found = append(found, file.Path+" has settings after a line with --- or ..., which would be dropped. Remove "+
@@ -103,7 +107,8 @@ func misreadIn(file *configfile.File) (found []string) {
 	return found
 }
 
-// checkNewSettings refuses the settings of init if they have a mistake.
+// checkNewSettings returns an error if the settings that init is about to give to the members contain an operator
+// error.
 func (d *Dir) checkNewSettings() error {
 	for _, m := range d.Members {
 		if found := d.mistakes(m, ParseConfig(d.Render(m, planner.BootstrapSettings{})).Settings); len(found) > 0 {

@@ -11,7 +11,8 @@ import (
 	"troupe/cmd/troupectl/internal/planner"
 )
 
-// readRecord finds none in the directory of a release before 0.13.0.
+// readRecord reads the record of what apply has done. A missing file is not an error, because releases before 0.13.0
+// wrote none.
 func (d *Dir) readRecord() error {
 	data, err := os.ReadFile(d.file(recordFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -25,10 +26,11 @@ func (d *Dir) readRecord() error {
 	return nil
 }
 
-// SaveRecord stores what apply has done or is about to do, if that has changed.
+// SaveRecord stores the record of what apply has done or is about to do. It writes the file only if the record has
+// changed.
 func (d *Dir) SaveRecord(r planner.Record) error {
 	encode := func(r planner.Record) []byte {
-		data, _ := json.MarshalIndent(r, "", "  ") // it has only strings and numbers
+		data, _ := json.MarshalIndent(r, "", "  ") // cannot fail: only strings and numbers
 		return append(data, '\n')
 	}
 	if data := encode(r); !bytes.Equal(data, encode(d.record)) {

@@ -15,16 +15,21 @@ import (
 	"strings"
 )
 
-// A revocation list names serial numbers, and a renewal keeps its key. With random serial numbers, an older copy of the
-// directory could not revoke what a lost copy has renewed. So a serial number is a hash of the key and a generation:
+// This file derives the certificates' serial numbers from their keys.
 //
-//   - The renewal of a client or a peer certificate stays at generation 0, and so keeps its serial number. No host has
-//     a client's certificate, and the host of a member that must be revoked is often lost.
-//   - The renewal of a server certificate has the next generation, because browsers refuse a reused serial number. That
-//     certificate gives no access to a member.
+// A revocation list contains serial numbers, and a renewed certificate keeps its key. Suppose that the administrator
+// renews a certificate, loses the cluster directory, and continues with an older copy. If serial numbers were random,
+// the older copy could not revoke the renewed certificate, and its key would stay usable. So a serial number consists
+// of a hash of the public key and a counter, the generation:
 //
-// Releases before 0.14.0 chose random serial numbers. unseenFile lists the names that may have such certificates, or
-// other keys, of which this copy knows nothing.
+//   - A client or peer certificate always has generation 0, so a renewal keeps its serial number. The older copy could
+//     not learn a new number from the hosts: no host stores a client's certificate, and the host of a member that must
+//     be revoked is often lost.
+//   - Each renewal of a server certificate has the next generation, because browsers reject a reused serial number.
+//     That is safe, because a server certificate gives no access to a member.
+//
+// Releases before 0.14.0 chose random serial numbers. unseenFile lists the members and clients for which a lost copy
+// may have issued a certificate that this copy cannot revoke: one with a random serial number, or one for another key.
 
 const unseenFile = caFolder + "/unseen"
 
@@ -35,7 +40,8 @@ func serialOf(publicKey []byte, generation uint32) *big.Int {
 	return new(big.Int).SetBytes(binary.BigEndian.AppendUint32(sum[:hashBytes], generation))
 }
 
-// generationOf fails for a random serial number.
+// generationOf returns the generation in a certificate's serial number. derived is false if the serial number was not
+// made by serialOf, but is a random number from an earlier release.
 func generationOf(c *x509.Certificate) (generation uint32, derived bool) {
 	generation = uint32(new(big.Int).And(c.SerialNumber, big.NewInt(math.MaxUint32)).Uint64())
 	return generation, serialOf(c.RawSubjectPublicKeyInfo, generation).Cmp(c.SerialNumber) == 0
@@ -57,7 +63,9 @@ func (a *authority) nextSerial(kind Kind, public crypto.PublicKey) (*big.Int, er
 	return serialOf(key, next), nil
 }
 
-// withUnseen returns the serial numbers of a certificate, and of the other renewals of its key that may be in use.
+// withUnseen returns the serial numbers to revoke for c: its own, and those of other certificates for the same key that
+// another copy of the directory may have issued. For a client or peer certificate, that is generation 0. For a server
+// certificate, it is every earlier generation.
 func withUnseen(c *x509.Certificate, kind Kind) []*big.Int {
 	serials := []*big.Int{c.SerialNumber}
 	earlier, derived := generationOf(c)
@@ -70,8 +78,10 @@ func withUnseen(c *x509.Certificate, kind Kind) []*big.Int {
 	return serials
 }
 
-// doubtfulClients returns the clients for which a lost copy may have issued a certificate that withUnseen does not
-// cover. An earlier release may have renewed one with a random serial number, and a revoked one may have a new key.
+// doubtfulClients returns the clients for which a lost copy of the directory may have issued a certificate whose serial
+// number withUnseen cannot compute. There are two cases:
+//   - The client's certificate has a random serial number, so a release before 0.14.0 may have renewed it with another.
+//   - The client is revoked in this copy, so the lost copy may have given it a new key.
 func (d *Dir) doubtfulClients() (names []string) {
 	held := d.Held()
 	for _, issued := range d.clientCA.issued[1:] {
@@ -85,8 +95,9 @@ func (d *Dir) doubtfulClients() (names []string) {
 	return names
 }
 
-// doubtfulMembers returns the members whose peer certificate a lost copy of an earlier release may have renewed, and
-// whose host has not shown its present one.
+// doubtfulMembers returns the members that may have a peer certificate unknown to this copy of the directory. Such a
+// member has a peer certificate with a random serial number, which a lost copy may have renewed with a release before
+// 0.14.0. A member is left out if hosts contains its current peer certificate.
 func (d *Dir) doubtfulMembers(hosts []HostFiles) (names []string) {
 	shown := map[string]bool{}
 	for _, h := range hosts {
@@ -103,8 +114,12 @@ func (d *Dir) doubtfulMembers(hosts []HostFiles) (names []string) {
 	return names
 }
 
-// CheckPendingRevocations fails for the revocations that this copy has made before Adopt, and that may miss a renewal
-// of the lost copy. `cert revoke` could not know that at the time. A revocation that a host has is not pending.
+// CheckPendingRevocations is called after Adopt, and returns an error for the revocations that may be incomplete.
+//
+// Suppose that the administrator runs `cert revoke` with an older copy of the directory, and only then `apply --adopt`.
+// If the revoked certificate has a random serial number, the lost copy may have renewed it, and the renewal is still
+// valid. `cert revoke` could not warn of that, because nothing showed yet that a copy was lost. A revocation that some
+// host already has is not pending, and is not checked.
 func (d *Dir) CheckPendingRevocations(hosts []HostFiles) error {
 	var pending []Certificate
 	for a, list := range map[*authority]string{d.clientCA: ClientCRLFile, d.peerCA: PeerCRLFile} {
@@ -121,7 +136,8 @@ func (d *Dir) CheckPendingRevocations(hosts []HostFiles) error {
 	return d.CheckRevoked(pending)
 }
 
-// CheckRevoked fails if a lost copy of the directory may have issued certificates of these names that are still valid.
+// CheckRevoked returns an error if a lost copy of the directory may have issued another certificate, which is still
+// valid, for the name of one of the revoked certificates. Server certificates are ignored.
 func (d *Dir) CheckRevoked(revoked []Certificate) error {
 	unseen, err := d.Unseen()
 	for _, name := range unseen {
@@ -140,7 +156,8 @@ func (d *Dir) CheckRevoked(revoked []Certificate) error {
 	return err
 }
 
-// Unseen returns the names whose revocation may leave a certificate valid, because a lost copy has issued that.
+// Unseen returns the members and clients for which a lost copy of the directory may have issued a certificate that this
+// copy cannot revoke.
 func (d *Dir) Unseen() ([]string, error) {
 	text, err := os.ReadFile(d.file(unseenFile))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -14,14 +14,14 @@ const (
 	DataDir   = "/var/lib/troupe/data"
 )
 
-// The files of a folder, beside those that Kind names.
+// The names of the files in a member's or client's folder, other than those from Kind.CertFile and Kind.KeyFile.
 const (
 	ConfigFile    = "troupe.yaml"
 	CAFile        = "ca.crt"
 	PeerCAFile    = "peer-ca.crt"
 	ClientCRLFile = "client.crl"
 	PeerCRLFile   = "peer.crl"
-	// etcd reads revocation lists only in DER, so a member that goes back to it needs these copies.
+	// etcd reads revocation lists only in DER, so a member that goes back to etcd needs these DER copies.
 	ClientDERFile = "client-der.crl"
 	PeerDERFile   = "peer-der.crl"
 )
@@ -55,7 +55,7 @@ func (d *Dir) Render(m Member, a planner.BootstrapSettings) []byte {
 	own := d.own[m.Name]
 	set := func(key, value string) {
 		if own[key] == nil {
-			text = fmt.Appendf(text, "%s: %q\n", key, value) // YAML has Go's escapes
+			text = fmt.Appendf(text, "%s: %q\n", key, value) // YAML accepts the escapes that %q writes
 		}
 	}
 	security := func(side string, kind Kind, ca, crl string) {
@@ -103,5 +103,5 @@ func stateLine(a planner.BootstrapSettings) string {
 	return keyState + ": existing"
 }
 
-// Config returns the path of the configuration in a member's folder.
+// Config returns the path of the troupe.yaml in a member's folder.
 func (d *Dir) Config(m Member) string { return filepath.Join(d.MemberFolder(m.Name), ConfigFile) }

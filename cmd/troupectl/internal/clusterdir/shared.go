@@ -17,7 +17,8 @@ import (
 	"troupe/cmd/internal/configfile"
 )
 
-// The audit log that init turns on. The member keeps two files of auditLogBytes, and a put takes about 200 bytes.
+// The settings of the audit log that init turns on. A member keeps two files of up to auditLogBytes each. The entry for
+// a put takes about 200 bytes.
 const (
 	auditLogPath  = "/var/log/troupe/audit.log"
 	auditLogBytes = "500000000"
@@ -29,22 +30,23 @@ const (
 const settingsHeader = "# The settings of all members. After an edit, run troupectl apply, or repeat it in their " +
 	"troupe.yaml.\n# settings-NAME.yaml can have other values for one member. null leaves a key out.\n"
 
-// Settings are keys of troupe.yaml that all members share. A value is JSON, which is also YAML. null leaves out what
-// would be a default.
+// Settings holds keys of troupe.yaml with their values, as in settings.yaml or settings-NAME.yaml. Each value is JSON,
+// which is also valid YAML. The value null removes a key that would otherwise be written to troupe.yaml by default.
 type Settings map[string]json.RawMessage
 
 var (
 	settingKey = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
-	// plainValue matches what YAML must not read as a string, because etcd would refuse it.
+	// plainValue matches booleans and integers. They are written without quotes, because etcd would reject a string.
 	plainValue = regexp.MustCompile(`^(true|false|0|-?[1-9]\d{0,17})$`)
 	// ownKey matches the keys that Dir.Render writes for each member.
 	ownKey = regexp.MustCompile(`^(name|data-dir|(listen|advertise)-client-urls|(listen|initial-advertise)-peer-urls|` +
 		`initial-cluster(-token|-state)?|learner-role|(client|peer)-transport-security)$`)
-	// identityKey matches those of them that follow from the list of members.
+	// identityKey matches the subset of ownKey whose values follow from the member list. No settings file may set them.
 	identityKey = regexp.MustCompile(`^(name|initial-advertise-peer-urls|initial-cluster(-token|-state)?|learner-role)$`)
 )
 
-// ParseSettings parses arguments of the form KEY=VALUE. An empty value turns off what init would set.
+// ParseSettings parses arguments of the form KEY=VALUE. An empty value becomes null, which removes init's default for
+// that key.
 func ParseSettings(arguments []string) (Settings, error) {
 	s := Settings{}
 	for _, argument := range arguments {
@@ -78,7 +80,8 @@ func (s Settings) check(shared bool) error {
 	return nil
 }
 
-// CheckKey says why a key cannot be in the shared settings, or in those of one member.
+// CheckKey returns an error if key is not allowed in a settings file. If shared is set, that file is settings.yaml.
+// Otherwise it is a member's settings-NAME.yaml.
 func CheckKey(key string, shared bool) error {
 	switch {
 	case !settingKey.MatchString(key):
@@ -98,18 +101,18 @@ func CheckKey(key string, shared bool) error {
 func (s Settings) set(key, value string) {
 	var text strings.Builder
 	encoder := json.NewEncoder(&text)
-	encoder.SetEscapeHTML(false) // for the & of a URL
+	encoder.SetEscapeHTML(false) // keep the & in a URL readable
 	_ = encoder.Encode(value)    // a string always encodes
 	s[key] = json.RawMessage(strings.TrimSpace(text.String()))
 }
 
-// text returns the value of a key if that is a string.
+// text returns the value of key if the value is a string, and otherwise "".
 func (s Settings) text(key string) (value string) {
 	_ = json.Unmarshal(s[key], &value)
 	return value
 }
 
-// over returns the defaults, with these settings in place of theirs.
+// over copies s into defaults, overwriting equal keys, and returns defaults.
 func (s Settings) over(defaults Settings) Settings {
 	maps.Copy(defaults, s)
 	return defaults
@@ -133,8 +136,9 @@ func (d *Dir) HasOwnSettings() bool {
 	})
 }
 
-// createSettings writes the operator's settings over init's own. Kubernetes has an audit log of its own, and writes
-// so much that ours would last only hours.
+// createSettings writes settings.yaml with init's defaults, overridden by the operator's settings. The audit log is on
+// by default, except for Kubernetes. Kubernetes has its own audit log, and writes so much that troupe's audit log would
+// cover only a few hours.
 func (d *Dir) createSettings(setup Setup) error {
 	if setup.etcd != nil {
 		return d.divideSettings(setup.etcd.Members)
@@ -159,7 +163,8 @@ func (d *Dir) createSettings(setup Setup) error {
 // OwnSettingsFile returns the path of one member's settings.
 func (d *Dir) OwnSettingsFile(name string) string { return d.file("settings-" + name + ".yaml") }
 
-// readSettings finds none in the directory of a release before 0.12.0.
+// readSettings reads settings.yaml and the members' settings-NAME.yaml. A missing file is not an error, and a directory
+// from a release before 0.12.0 has none of them.
 func (d *Dir) readSettings(members []Member) (err error) {
 	d.Warnings = nil
 	d.misread = map[string][]string{}
@@ -181,7 +186,8 @@ func (d *Dir) readSettings(members []Member) (err error) {
 	return nil
 }
 
-// checkSettingsFiles refuses the slips by which the members would get other settings than the operator has written.
+// checkSettingsFiles returns an error for two operator errors that would silently drop settings: a settings file that
+// ends in .yml instead of .yaml, and an empty settings file.
 func (d *Dir) checkSettingsFiles(members []Member) error {
 	for _, pattern := range []string{"settings.yml", "settings-*.yml"} {
 		if files, _ := fs.Glob(os.DirFS(d.Path), pattern); len(files) > 0 { // the patterns are valid
@@ -207,7 +213,7 @@ func isBlank(path string) bool {
 	return err == nil && strings.TrimSpace(string(text)) == ""
 }
 
-// unusedSettings returns the names that have a settings-NAME.yaml, and are none of the members'.
+// unusedSettings returns each NAME for which a settings-NAME.yaml exists, although no member has that name.
 func (d *Dir) unusedSettings(members []Member) (names []string) {
 	files, _ := fs.Glob(os.DirFS(d.Path), "settings-*.yaml") // the pattern is valid
 	for _, file := range files {
@@ -219,8 +225,9 @@ func (d *Dir) unusedSettings(members []Member) (names []string) {
 	return names
 }
 
-// CheckSettingsNames refuses a settings-NAME.yaml whose name no member has ever had. That of a revoked member must not
-// hold up its removal, and may be meant for its successor.
+// CheckSettingsNames returns an error if there is a settings-NAME.yaml, but no member has ever been called NAME. The
+// file of a revoked member is allowed, because it must not block that member's removal, and may be meant for a
+// replacement with the same name.
 func (d *Dir) CheckSettingsNames() error {
 	for _, name := range d.unusedSettings(d.Members) {
 		if !slices.ContainsFunc(d.Certificates(), func(c Certificate) bool { return c.Kind == Peer && c.Name == name }) {
@@ -249,25 +256,27 @@ func (d *Dir) readSettingsFile(path string, shared bool) (Settings, error) {
 	return file.Written, nil
 }
 
-// sharedConfig returns the end of a member's troupe.yaml. The file replaces the packaged one, and so repeats what that
-// sets.
+// sharedConfig returns the last part of a member's troupe.yaml: the defaults, overridden by settings.yaml and then by
+// settings-NAME.yaml. The generated file replaces the troupe.yaml of the Debian package, so the defaults repeat the
+// values of the package's file.
 func (d *Dir) sharedConfig(m Member) []byte {
 	defaults := Settings{"auto-defrag-percent": json.RawMessage("40")}
 	if !d.Kubernetes {
 		defaults["auto-compaction-retention"] = json.RawMessage("1h")
 	}
-	if d.FromEtcd != nil { // a default would delete history that etcd has kept
+	if d.FromEtcd != nil { // the default compaction would delete revisions that etcd has kept
 		clear(defaults)
 	}
 	s := d.own[m.Name].over(d.settings.over(defaults))
 	maps.DeleteFunc(s, func(_ string, value json.RawMessage) bool { return string(value) == "null" })
-	if path := s.text(keyAuditLog); d.Local && path != "" { // the members share a machine
+	if path := s.text(keyAuditLog); d.Local && path != "" { // local members share a machine, so each needs its own file
 		s.set(keyAuditLog, filepath.Join(filepath.Dir(path), m.Name+"-"+filepath.Base(path)))
 	}
 	return s.encode()
 }
 
-// Unshared returns the keys that the folders of other members set, and that of m does not.
+// Unshared returns the keys that another member's troupe.yaml in members/ sets, but that m's troupe.yaml lacks. It
+// ignores keys that come from the other member's settings-NAME.yaml.
 func (d *Dir) Unshared(m Member) (keys []string) {
 	own, err := configfile.Read(d.Config(m))
 	if err != nil {

@@ -12,9 +12,12 @@ import (
 	"troupe/cmd/internal/pemfile"
 )
 
-// CheckFolders refuses TLS files with which a member could not start, or would lose its peers. They go to all hosts at
-// once, and a running member keeps its previous ones. So an encrypted peer.key would show only at the next power cut.
-// It also checks the keys of the backup's bucket.
+// CheckFolders returns an error if a member's folder has TLS files with which the member could not start, or would be
+// rejected by its peers. It also checks the access keys of the backup's bucket.
+//
+// Without this check, a bad file such as an encrypted peer.key could go unnoticed. apply delivers TLS files to all
+// hosts at once, and a running member that cannot load them keeps using its previous files. The members would fail only
+// at their next start, for example all together after a power cut.
 func (d *Dir) CheckFolders() error {
 	folders := map[string]map[string][]byte{}
 	for _, m := range d.Members {
@@ -39,7 +42,7 @@ func (d *Dir) CheckFolders() error {
 		}
 		file := filepath.Join(d.MemberFolder(m.Name), Peer.CertFile())
 		chain, err := pemfile.ParseBundle(folders[m.Name][Peer.CertFile()])
-		if err != nil { // an interrupted `cert revoke` has left it none
+		if err != nil { // after an interrupted `cert revoke`, the member has no peer certificate
 			continue
 		}
 		if err := chain.List[0].VerifyHostname(m.Host); err != nil {
@@ -55,7 +58,8 @@ func (d *Dir) CheckFolders() error {
 	return nil
 }
 
-// checkCredentials refuses keys of a bucket with which the member's backup would stop.
+// checkCredentials returns an error if the bucket credentials file that the member is to get has no usable access keys.
+// Delivering such a file would stop the member's backup.
 func (d *Dir) checkCredentials(m Member, files map[string][]byte) error {
 	text, delivered := files[credentialsFile]
 	if !delivered || d.own[m.Name].over(d.settings.over(Settings{})).text(keyCredentials) != deliveredCredentials {
@@ -71,7 +75,8 @@ func (d *Dir) checkCredentials(m Member, files map[string][]byte) error {
 	return nil
 }
 
-// unusable returns the first of a member's TLS files that the daemon would not load. A key may be only on the host.
+// unusable returns the name of the first of a member's TLS files that the daemon could not load, and the reason. A
+// missing private key is accepted, because the key may exist only on the host.
 func unusable(files map[string][]byte) (name string, _ error) {
 	for _, name := range []string{CAFile, PeerCAFile, Server.CertFile(), Peer.CertFile()} {
 		if data, exists := files[name]; exists {
@@ -98,7 +103,7 @@ func unusable(files map[string][]byte) (name string, _ error) {
 func hasOnlyLists(data []byte) bool {
 	blocks, damaged, err := pemfile.Decode(data)
 	if err != nil {
-		return parseCRL(data) != nil // in DER
+		return parseCRL(data) != nil // not PEM, so try DER
 	}
 	for _, block := range blocks {
 		damaged = damaged || parseCRL(block.Bytes) == nil
@@ -106,7 +111,8 @@ func hasOnlyLists(data []byte) bool {
 	return !damaged
 }
 
-// signsAny ignores the dates, because an expired certificate must not hold up the delivery of others.
+// signsAny reports whether a certificate in chain is one of the authorities, or is signed by one. It ignores validity
+// dates, because an expired certificate must not block the delivery of other files.
 func signsAny(authorities, chain []*x509.Certificate) bool {
 	return slices.ContainsFunc(authorities, func(ca *x509.Certificate) bool {
 		return slices.ContainsFunc(chain, func(c *x509.Certificate) bool {

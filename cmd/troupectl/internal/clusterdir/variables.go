@@ -13,23 +13,25 @@ import (
 	"troupe/cmd/internal/shellword"
 )
 
-// The variables with which troupectl reads the backup. No member may read them, or one that is started in the same
-// shell would claim the archive.
+// The environment variables that tell troupectl where the continuous backup is, and how to read it. The daemon must
+// never read these names. Otherwise a member started in the administrator's shell would begin to write to that backup.
 const (
 	urlVariable         = "TROUPECTL_BACKUP_URL"
 	identityVariable    = "TROUPECTL_BACKUP_IDENTITY_FILE"
 	credentialsVariable = "TROUPECTL_BACKUP_CREDENTIALS_FILE"
 )
 
-// unsetBackup begins the variables. Without it, a shell that reads the files of two clusters in turn would keep the
-// backup of the first, and check or import that for the second.
+// unsetBackup is the first command in admin.env. Suppose that a shell sources the admin.env of cluster A, and then the
+// admin.env of cluster B, which has no backup. Without this line, A's backup variables would remain set, and troupectl
+// would check or import A's backup for B.
 const unsetBackup = "unset " + urlVariable + " " + identityVariable + " " + credentialsVariable
 
 var endpointsLine = regexp.MustCompile(`(?m)^export ETCDCTL_ENDPOINTS=\S*`)
 
 func export(name, value string) string { return "export " + name + "=" + shellword.Quote(value) }
 
-// writeVariables changes only the endpoints of a file that exists, because the administrator may have edited it.
+// writeVariables creates admin.env. If the file already exists, only its ETCDCTL_ENDPOINTS line is updated, because the
+// administrator may have edited the rest.
 func (d *Dir) writeVariables() error {
 	endpoints := export("ETCDCTL_ENDPOINTS", d.Endpoints())
 	text, err := os.ReadFile(d.Variables())
@@ -53,10 +55,10 @@ func (d *Dir) writeVariables() error {
 	return writeFile(d.Variables(), []byte(strings.Join(lines, "\n")+"\n"), secretMode)
 }
 
-// variable is a line of admin.env that follows from the settings.
+// variable is an environment variable in admin.env whose value is derived from the backup settings.
 type variable struct {
 	name string
-	// value is "" if the settings need no such line.
+	// value is "" if admin.env should not set the variable.
 	value string
 	// generated are the values that init or apply may have written. Any other value is the administrator's.
 	generated []string
@@ -75,8 +77,10 @@ func (d *Dir) backupVariables() []variable {
 	return []variable{url, identity, credentials}
 }
 
-// update brings the variable's first line up to date, unless the administrator has changed it or commented it out. A
-// new line goes right after unsetBackup, so that the administrator's own lines override it.
+// update returns the lines of admin.env, with the first line that sets v brought up to date. If the administrator has
+// changed that line or commented it out, the line is kept, and edited reports whether it differs from the line that v
+// needs. If there is no such line, one is inserted right after unsetBackup, so that the administrator's later lines
+// override it.
 func (v variable) update(lines []string) (_ []string, edited bool) {
 	var next []string
 	if v.value != "" {
@@ -92,8 +96,8 @@ func (v variable) update(lines []string) (_ []string, edited bool) {
 	return lines, v.value != "" && lines[i] != next[0]
 }
 
-// FollowBackup makes admin.env name the backup of settings.yaml. Call it only when the members have those settings,
-// because until then a restore needs the former backup.
+// FollowBackup updates the backup variables in admin.env to match settings.yaml. Call it only once the members run with
+// those settings, because until then a restore must read the previous backup.
 func (d *Dir) FollowBackup() (warnings []string) {
 	err := editInPlace(d.Variables(), func(text string) string {
 		lines := strings.Split(withUnset(text), "\n")
@@ -114,8 +118,8 @@ func (d *Dir) FollowBackup() (warnings []string) {
 	return warnings
 }
 
-// UpgradeVariables adds unsetBackup to the file of a release before 0.13.0.
-// A failure is only a warning, because the administrator may have made the file read-only.
+// UpgradeVariables adds the line unsetBackup to an admin.env from a release before 0.13.0. A failure is only a warning,
+// because the administrator may have made the file read-only.
 func (d *Dir) UpgradeVariables() (warnings []string) {
 	if err := editInPlace(d.Variables(), withUnset); err != nil {
 		return []string{fmt.Sprintf("%s may leave another cluster's backup in a shell, and could not be corrected: %v",
@@ -131,8 +135,9 @@ func withUnset(text string) string {
 	return unsetBackup + "\n" + text
 }
 
-// editInPlace changes a file if it exists. Writing in place keeps the owner, the mode and a link: root's cron job may
-// run `cert list` in an administrator's directory.
+// editInPlace applies edit to a file's content, if the file exists. It overwrites the file instead of replacing it,
+// which preserves the owner, the mode and any link. That matters because a cron job of root may run `cert list` in
+// another user's cluster directory, and a replaced file would then belong to root.
 func editInPlace(path string, edit func(string) string) error {
 	old, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -148,7 +153,7 @@ func editInPlace(path string, edit func(string) string) error {
 	if err != nil {
 		return err
 	}
-	// Blank lines claim the space first, so that a full disk does not cut off the end of the text.
+	// Extend the file with blank lines first. If the disk is full, that write fails before the old text is overwritten.
 	_, err = file.WriteAt([]byte(strings.Repeat("\n", max(0, len(text)-len(old)))), int64(len(old)))
 	if err == nil {
 		_, err = file.WriteAt([]byte(text), 0)
