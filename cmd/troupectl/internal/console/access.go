@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// The console and the members' pages need different origins, but one port, so that one "ssh -L" carries both. So they
-// differ in the host's name. The port in a request is not checked, because a tunnel may begin at any.
+// The console's own pages and the members' debug pages, which the console relays, need different browser origins. They
+// must also share one port, so that a single "ssh -L" tunnel carries both. So they use different host names. The port
+// in a request's Host header is not checked, because a tunnel may begin at any local port.
 const (
 	consoleHost = "127.0.0.1"
 	relayHost   = "localhost"
@@ -24,13 +25,15 @@ var securityHeaders = map[string]string{
 	"X-Content-Type-Options":       "nosniff",
 }
 
-// site is a handler behind a token, which is the path's first segment. A cookie would go to every port of the host.
+// site is a handler that requires a secret token as the first segment of the URL's path. The token is not kept in a
+// cookie, because a browser would send the cookie to every port of the host.
 type site struct {
 	token   string
 	handler http.Handler
 }
 
-// sites admits requests by their host's name. Any other name may be an attacker's, made to resolve to loopback.
+// sites maps each allowed host name to its site. A request with any other name in its Host header is rejected, because
+// an attacker's domain can be made to resolve to the loopback address (DNS rebinding).
 type sites map[string]site
 
 func (s sites) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -49,7 +52,8 @@ func (s sites) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// fromOwnOrigin lets another origin do nothing but link to a page, which it cannot read.
+// fromOwnOrigin reports whether a request is allowed, given its origin. A page from another origin may only navigate to
+// a page of this server with GET, and cannot read the response. Every other cross-origin request is rejected.
 func fromOwnOrigin(r *http.Request) bool {
 	if origin := r.Header.Get("Origin"); origin != "" || r.Method != http.MethodGet {
 		return origin == "http://"+r.Host

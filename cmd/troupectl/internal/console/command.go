@@ -1,8 +1,10 @@
-// Package console implements troupectl ui, a web console that lends the command line's credentials to one browser.
+// Package console implements `troupectl ui`, a web console that gives one browser access to the cluster with the
+// credentials from the command line.
 //
-// access.go decides who gets in. Each page is a method of visit that reads the cluster and returns the data for its
-// template in web/. All state of a view is in its URL, and all markup is made here. The one script only applies the
-// updates of live.go, and sends the forms of write.go.
+// access.go decides which requests are admitted. Each page is a method of the type visit, which reads from the cluster
+// and passes the data to the page's template in web/. All state of a page is in its URL, and all HTML is generated on
+// the server. The console's only script applies the live updates from live.go, and submits the forms that write.go
+// handles.
 package console
 
 import (
@@ -28,7 +30,7 @@ const help = `Serves a web console on this machine's loopback address, and print
 history, leases, locks, members and their debug pages, with the credentials that you give this command.
 Whoever has the link and can reach the port acts as you, until the command ends.`
 
-// console is one run of the command.
+// console holds the state of one run of `troupectl ui`.
 type console struct {
 	env     *cli.Env
 	cmd     *cobra.Command
@@ -40,9 +42,9 @@ type console struct {
 	debugEndpoints []string
 
 	relayToken string
-	// examining has room for one run of doctor.
+	// examining is a semaphore that allows one run of doctor's checks at a time.
 	examining chan struct{}
-	// summarizing has room for one watch that reads the changes of a folder.
+	// summarizing is a semaphore that allows one watch over old events at a time. replay acquires it.
 	summarizing chan struct{}
 }
 
@@ -71,7 +73,8 @@ func (c *console) run(ctx context.Context) error {
 	for _, listener := range listeners {
 		defer listener.Close()
 	}
-	// A page tries the whole folder before the parts that the user may read, and explains each denial itself.
+	// Denials are routine here: a page first tries to read a whole folder, and only then the ranges that the user may
+	// read. Each page explains a denial itself.
 	ctx = cli.ExpectDenial(ctx)
 	c.cluster, err = cluster.Connect(ctx, c.env)
 	if err != nil {
@@ -113,8 +116,8 @@ func (c *console) announce(link string) error {
 	return cli.Print(c.env, map[string]string{"url": link}, func(w io.Writer) { fmt.Fprintln(w, link) })
 }
 
-// listen takes one port on both loopback addresses. Browsers try ::1 first for relayHost, so another user who listened
-// there would get the relay's token.
+// listen listens on the same port at both 127.0.0.1 and ::1. Browsers try ::1 first for relayHost, which is localhost.
+// If the port were left free at ::1, another user of this machine could listen there and capture the relay's token.
 func listen(port uint16) ([]net.Listener, error) {
 	const attemptsMax = 10
 	for attempt := 1; ; attempt++ {

@@ -11,10 +11,12 @@ import (
 	"troupe/cmd/troupectl/internal/console/cluster"
 )
 
-// folderPages read all keys of a prefix.
+// folderPages names the pages that read all keys under a prefix.
 var folderPages = []string{"keys", "changes", "lock"}
 
-// detour shows the nearest useful page in place of one that has failed, or returns the error.
+// detour handles two errors of a GET request by showing a related page instead. After a compacted revision, that page
+// shows what still exists. After a denied read of a folder, it shows the parts that the user may read. detour returns
+// any other error unchanged.
 func (v *visit) detour(err error) error {
 	switch {
 	case err == nil || v.r.Method != http.MethodGet:
@@ -27,8 +29,9 @@ func (v *visit) detour(err error) error {
 	return err
 }
 
-// leaveCompacted leads from a compacted revision to what still exists. Under Kubernetes, any link with a revision is
-// that old within ten minutes. The parameter "gone" makes the next page say what has happened.
+// leaveCompacted redirects a request for a compacted revision to the corresponding page without that revision. This
+// case is common, because under Kubernetes any revision is compacted within ten minutes. The URL parameter "gone" makes
+// the new page tell the user which revision was compacted.
 func (v *visit) leaveCompacted(err error) error {
 	if base := v.Here.Get("base"); base != "" {
 		v.redirect(v.Here.With("base", "").With("gone", base))
@@ -39,7 +42,8 @@ func (v *visit) leaveCompacted(err error) error {
 		return err
 	}
 	to := v.Here.Without("rev", "at", "top", "skip", "do").With("gone", gone)
-	if to.Get("key") != "" && to.page != "diffs" { // never download or put back another version than was asked for
+	// Show the key's page, so that a download or a put-back never acts on another version than the requested one.
+	if to.Get("key") != "" && to.page != "diffs" {
 		to = to.On("key")
 	}
 	v.redirect(to)

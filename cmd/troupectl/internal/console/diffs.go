@@ -15,39 +15,42 @@ import (
 	"troupe/cmd/troupectl/internal/kv"
 )
 
-// diffsView shows a key's changes up to a revision, the newest first. The last one alone would often not do: after
-// somebody changes a Deployment's image, its controller writes the status several times.
+// diffsView is the data of the page that shows one key's changes up to a revision, newest first. The last change alone
+// is often not enough: after somebody changes a Kubernetes Deployment's image, its controller writes the status several
+// times.
 //
-// A row of a list of changes passes on the parameters of its period, and sets "recreated" if it counts a deletion.
+// If the page is opened from a row in a folder's list of changes, its URL has the parameters of that list's period. The
+// URL also has "recreated" if the key was deleted and created again in that period.
 type diffsView struct {
 	Key, Caution string
 	Hidden       bool
 	Changes      []keyChange
 	Times        *pageTimes
-	// UpTo is the revision at which the list begins, and Older that at which it goes on, unless they are 0.
+	// UpTo is the newest revision that the page covers, or 0 for the present. Older is the revision at which the next page
+	// of older changes begins, or 0 if there is no such page.
 	UpTo, Older int64
-	// Start is nil unless the period goes on beyond this page.
+	// Start is the key's state before the period. It is nil unless the period reaches further back than this page.
 	Start *periodStart
 }
 
 type keyChange struct {
 	Kind     changes.Kind
 	Revision int64
-	// Version leads to the value that the change has written or deleted.
+	// Version links to the value that the change has written or deleted.
 	Version link
-	// Compacted says that the cluster no longer has the key as it was before.
+	// Compacted means that the key's state before this change has been compacted away.
 	Compacted bool
 	Diff      *diffView
 	Revert    string
 }
 
-// periodStart is a key as it was before the period of a list of changes.
+// periodStart describes a key's state just before the period that the user chose in a folder's list of changes.
 type periodStart struct {
-	// Revision is the last one before the period.
+	// Revision is the last revision before the period.
 	Revision           int64
 	Compacted, Missing bool
 	Version            link
-	// Diff leads from then to the newest change of the page.
+	// Diff compares the value before the period with the value after the newest change on the page.
 	Diff   *diffView
 	Revert string
 }
@@ -81,7 +84,8 @@ func (v *visit) diffs() (err error) {
 		return nil
 	}
 	if c := &view.Changes[0]; v.Revision == 0 && newest != nil {
-		c.Version = c.Version.On("match").Without("rev").At("at", last) // so that the link outlasts the next write
+		// The page "match" opens the live key page if the key is unchanged, and this version after a later write.
+		c.Version = c.Version.On("match").Without("rev").At("at", last)
 	}
 	if first > 1 && view.Older >= first {
 		if err := v.addPeriodStart(view, first, newest); err != nil {
@@ -92,8 +96,10 @@ func (v *visit) diffs() (err error) {
 	return render(v, http.StatusOK, "diffs", view)
 }
 
-// deletionsOf returns as many of the key's last deletions as a page can show. No read finds them, and a watch is costly
-// on etcd, so it looks only if the list of changes has seen the key created again.
+// deletionsOf returns the revisions of the key's latest deletions between first and last, in ascending order, and only
+// as many as a page can show. Only a watch can find deletions, and a watch over old events is costly on etcd. So
+// deletionsOf searches only if the URL has "recreated", by which the folder's list of changes signals that the key was
+// deleted and created again.
 func (v *visit) deletionsOf(key string, first, last int64) (revisions []int64, err error) {
 	if v.Here.Get("recreated") == "" || v.Source.Alone != "" {
 		return nil, nil
@@ -108,7 +114,8 @@ func (v *visit) deletionsOf(key string, first, last int64) (revisions []int64, e
 	return revisions, err
 }
 
-// addChanges goes back from the newest version. From a creation, it goes on at the deletion before it.
+// addChanges fills view.Changes by going back from the key's newest version, until the page is full or out of time.
+// When it reaches the key's creation, it continues at the preceding revision in deletions, if there is one.
 func (v *visit) addChanges(view *diffsView, after *mvccpb.KeyValue, deletions []int64) error {
 	var size int
 	began := time.Now()
@@ -132,7 +139,8 @@ func (v *visit) addChanges(view *diffsView, after *mvccpb.KeyValue, deletions []
 	return nil
 }
 
-// addPeriodStart spares the user the pages between a busy key's last change and its last good version.
+// addPeriodStart sets view.Start to the key's state before the revision first. That lets the user see and restore the
+// last good version of a frequently written key, without paging through all the changes since.
 func (v *visit) addPeriodStart(view *diffsView, first int64, newest *mvccpb.KeyValue) error {
 	before, _, err := v.read(view.Key, first-1)
 	start := &periodStart{Revision: first - 1, Compacted: errors.Is(err, rpctypes.ErrCompacted)}
@@ -149,8 +157,9 @@ func (v *visit) addPeriodStart(view *diffsView, first int64, newest *mvccpb.KeyV
 	return err
 }
 
-// addChange adds the change that left the key as it is at view.Older, and returns the key as it was before. For a
-// missing key it adds only a deletion at that very revision.
+// addChange appends the change that produced after, the key's state at the revision view.Older. It returns the key's
+// state before that change, and moves view.Older to just before the change. If after is nil, addChange appends a change
+// only if the key was deleted at exactly view.Older.
 func (v *visit) addChange(view *diffsView, after *mvccpb.KeyValue) (*mvccpb.KeyValue, error) {
 	shown := keyLink(view.Key).With("reveal", v.Here.Get("reveal"))
 	c := keyChange{Kind: changes.KindOf(after), Revision: after.GetModRevision(), Version: shown.At("rev", view.Older)}
@@ -166,7 +175,7 @@ func (v *visit) addChange(view *diffsView, after *mvccpb.KeyValue) (*mvccpb.KeyV
 	switch {
 	case err != nil && !c.Compacted:
 		return nil, err
-	case c.Compacted && after == nil: // nothing is left of the key, or of its deletion
+	case c.Compacted && after == nil: // compaction has removed the key's last value, so a deletion cannot be shown
 		v.Gone = c.Revision - 1
 		return nil, nil
 	case before == nil && after == nil:

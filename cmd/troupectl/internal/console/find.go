@@ -13,19 +13,22 @@ import (
 // matchLines is how many matching lines of one value are shown.
 const matchLines = 3
 
-// findView is a page of a search. Its URL has these parameters besides "rev":
+// findView is the data of one page of search results. The page's URL has these parameters besides "rev":
 //
-//	q                    the text to find
-//	within               the prefix, as it is typed
-//	case, regexp, names  match case, read q as a regular expression, skip the values
-//	reveal               also search the values of secrets
-//	from, at             the key at which a later page begins, and the revision of the first page
+//	q         the text to find
+//	within    the prefix to search in, as the user types it
+//	case      match upper and lower case exactly
+//	regexp    interpret q as a regular expression
+//	names     search only the keys' names, and not their values
+//	reveal    also search the values of secrets
+//	from      the key at which a later page begins
+//	at        the revision that the first page has read, which later pages read too
 type findView struct {
 	search.Progress
-	// Invalid says what is wrong with the form, which stays so that it can be corrected.
+	// Invalid is the error in the search form's input. The form is shown again, so that the user can correct it.
 	Invalid error
 	Rows    []matchRow
-	// Rest is the "from" of the next page, or empty on the last.
+	// Rest is the value of the parameter "from" for the next page. It is empty on the last page.
 	Rest string
 }
 
@@ -37,7 +40,7 @@ type matchRow struct {
 // OutOfTime reports whether the search stopped before the page was full.
 func (f findView) OutOfTime() bool { return f.Rest != "" && len(f.Rows) < pageEntries }
 
-// SearchPrefix returns the prefix that the page's search field covers, as it is typed.
+// SearchPrefix returns the prefix that the page's search field covers, in the escaped form that a user would type.
 func (v *visit) SearchPrefix() string {
 	if within := v.Here.Get("within"); within != "" {
 		return within

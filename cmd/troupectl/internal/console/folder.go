@@ -20,8 +20,8 @@ import (
 
 const (
 	pageEntries = 100
-	// A read cannot be limited in bytes. So the values of a listing are read a few at a time, until they have taken
-	// excerptTime or valuesBytesMax.
+	// etcd's API cannot limit a read by bytes. So a listing reads its values excerptBatchKeys keys at a time, and stops
+	// once it has spent excerptTime or read valuesBytesMax. It shows the first excerptBytes of each value.
 	excerptBatchKeys = 10
 	excerptTime      = 150 * time.Millisecond
 	valuesBytesMax   = 4 << 20
@@ -31,27 +31,27 @@ const (
 // row is a line of a listing or of a lock's queue.
 type row struct {
 	listing.Entry
-	// Label is the name within the folder.
+	// Label is the name of the key or subfolder, relative to the listed folder.
 	Label string
 	Link  link
-	// Read says that the fields below are known.
+	// Read means that the key's value has been read, so that the fields below are set.
 	Read                 bool
 	Size, Lease, Created int64
-	// Excerpt is the beginning of the value, unless Remark says why not.
+	// Excerpt is the beginning of the value. If no excerpt is shown, Remark has a description instead, such as "binary".
 	Excerpt, Remark string
 }
 
-// ID is safe in an attribute, and sorts as the name does.
+// ID returns an HTML element ID for the row. It needs no escaping, and IDs sort in the same order as the keys' names.
 func (r row) ID() string { return "k" + hex.EncodeToString([]byte(r.Name)) }
 
-// IsLock reports whether the key is that of a lock or an election.
+// IsLock reports whether the key belongs to a lock or an election.
 func (r row) IsLock() bool { return ownership.IsLock(r.Name, r.Lease) }
 
 func (v *visit) newRow(q listing.Query, entry listing.Entry) row {
 	r := row{Entry: entry, Label: entry.Name[len(folderOf(q.Prefix)):], Link: keyLink(entry.Name)}
 	if entry.Folder {
 		r.Link = folderLink(entry.Name)
-		// A user's range may begin or end within the folder.
+		// The range that the user may read can begin or end inside this subfolder, so the link keeps those bounds.
 		if q.From > entry.Name {
 			r.Link = r.Link.With("from", q.From)
 		}
@@ -63,7 +63,8 @@ func (v *visit) newRow(q listing.Query, entry listing.Entry) row {
 	return r
 }
 
-// keyRow keeps no reference to the value.
+// keyRow returns the row for a key whose value has been read. The row keeps only an excerpt, and no reference to the
+// value.
 func (v *visit) keyRow(q listing.Query, pair *mvccpb.KeyValue) row {
 	r := v.newRow(q, listing.Entry{Name: string(pair.Key), ModRevision: pair.ModRevision, Version: pair.Version})
 	r.Read = true
@@ -76,7 +77,7 @@ func (v *visit) keyRow(q listing.Query, pair *mvccpb.KeyValue) row {
 		r.Remark = "hidden"
 	case r.Size == 0:
 		r.Remark = "empty"
-	case v.decoder != "": // a process for each row and event would be too many
+	case v.decoder != "": // running the external decoder for each row and event would cost too much
 		r.Remark = "open to decode"
 	case v.isObject(pair.Value):
 		r.Remark = kube.Describe(pair.Value)
@@ -93,7 +94,7 @@ type folderView struct {
 	Query  listing.Query
 	Rows   []row
 	WhoCan *whoCanView
-	// First leads to the first page, unless this is it.
+	// First links to the first page of the listing. It is nil on the first page.
 	First *link
 }
 
@@ -116,7 +117,8 @@ func (v *visit) list(q listing.Query) (listing.Page, error) {
 	return listing.List(ctx, v.Source.Client, q, v.Source.Options()...)
 }
 
-// start leads to the first page that has something to show.
+// start handles the console's root URL. It redirects to the keys, or to the members page if the cluster is unreachable
+// or has no quorum.
 func (v *visit) start() error {
 	if v.connect() != nil || v.Source.Alone != "" {
 		v.redirect(linkTo("members"))
@@ -125,7 +127,8 @@ func (v *visit) start() error {
 	return v.browse()
 }
 
-// browse leads to the folder in which this user's keys begin.
+// browse redirects to the folder at which browsing should begin. That is the top level, with two exceptions. If the
+// user may read only one range, it is that range. If all keys begin with "/", it is the folder "/".
 func (v *visit) browse() error {
 	to := folderLink("")
 	top, err := v.list(listing.Query{Limit: 1})
@@ -140,7 +143,8 @@ func (v *visit) browse() error {
 	return nil
 }
 
-// jump leads to the typed prefix. On a key's page, it stays with the key if only the revision was changed.
+// jump handles the form in which the user types a prefix and a revision, and redirects to that folder. If the form was
+// on a key's page and the user has left the key's name unchanged, it redirects to that key at the typed revision.
 func (v *visit) jump() error {
 	prefix, err := parseTyped(v.Here.Get("typed"))
 	if err != nil {
@@ -189,10 +193,11 @@ func (v *visit) locate(name string) {
 	}
 }
 
-// Root is the link before the breadcrumbs.
+// Root returns the link to the top-level folder, which precedes the breadcrumbs.
 func (v *visit) Root() link { return v.inPeriod(folderLink("").At("rev", v.Revision)) }
 
-// addExcerpts reads as many of the values as is cheap. The listing is complete without them.
+// addExcerpts reads the values of the listed keys in batches, and adds sizes and excerpts to the rows. It stops at an
+// error, or at excerptTime or valuesBytesMax, because the listing is usable without the values.
 func (v *visit) addExcerpts(view folderView) {
 	ctx, cancel := context.WithTimeout(v.ctx, listBudget)
 	defer cancel()

@@ -26,29 +26,32 @@ const (
 	pageVersions = 15
 	// firstBytes is how much of a value is shown until the user asks for all.
 	firstBytes = 64 << 10
-	// searchTimeout bounds the search for a deletion or for changes, which can make etcd read its whole history.
+	// searchTimeout limits a search for a deletion or for changes. Such a search can make etcd read its whole history.
 	searchTimeout = 30 * time.Second
 )
 
-// hides reports whether a key's values must stay out of the response.
+// hides reports whether the key is a secret whose values must stay out of the page, because the URL lacks "reveal".
 func (v *visit) hides(key string) bool { return values.IsSecret(key) && v.Here.Get("reveal") == "" }
 
-// keyView is a key as of a revision. Its URL has these parameters besides "key" and "rev":
+// keyView is the data of the page that shows one key as of a revision. The page's URL has these parameters besides
+// "key" and "rev":
 //
-//	as      the form of the value
-//	all     show more than firstBytes
+//	as      how to show the value: text, json, yaml or hex
+//	all     show more than firstBytes of the value
 //	managed show a Kubernetes object's managedFields
 //	reveal  show a secret
 //	who     show who may use the key
-//	top     the revision at which the list of versions begins, so that it stays while the user steps through it
+//	top     the revision at which the list of versions begins, which keeps the list fixed while the user steps through it
 //	base    the revision to compare with, instead of the previous version
-//	q       a search's text, whose first match is marked; "case" and "regexp" go with it
+//	q       a search's text, whose first match is highlighted; "case" and "regexp" modify the search
 type keyView struct {
-	// Row is that of the shown version. It has only the name if the key does not exist.
+	// Row describes the shown version. If the key does not exist, only the name is set.
 	Row row
-	// Current says that the key has not changed since.
+	// Current means that the shown version is the key's latest version. Hidden means that the value is a secret, and is
+	// not shown.
 	Current, Hidden bool
-	// Restored says that it has, but has this value and lease again.
+	// Restored means that the key's latest version has the same value and lease as the shown version. It is set only on a
+	// page for a chosen revision, and matters only if Current is false.
 	Restored bool
 	Value    valueView
 	WhoCan   *whoCanView
@@ -59,8 +62,9 @@ type keyView struct {
 	Top      int64
 	Versions []row
 	Times    *pageTimes
-	// Older is the revision just before the last of the Versions. Either the list goes on there, or that revision is
-	// Compacted, or it is BeforeCreation.
+	// Older is the revision just before the oldest entry in Versions. Compacted means that this revision is compacted.
+	// BeforeCreation means that the key did not exist at this revision. If neither is set, the list of versions can
+	// continue at Older.
 	Older                     int64
 	Compacted, BeforeCreation bool
 }
@@ -72,7 +76,7 @@ type valueView struct {
 	Cut, Decoded bool
 	Editable     bool
 	Note         string
-	// Fold shows or hides managedFields.
+	// Fold is the link that shows or hides a Kubernetes object's managedFields.
 	Fold *label
 }
 
@@ -116,7 +120,8 @@ func (v *visit) key() error {
 	return render(v, http.StatusOK, "key", view)
 }
 
-// sameContent reports whether two versions exist, and putting one back would change nothing.
+// sameContent reports whether both versions exist and have the same value and lease, so that restoring one over the
+// other would change nothing.
 func sameContent(a, b *mvccpb.KeyValue) bool {
 	return a != nil && b != nil && bytes.Equal(a.Value, b.Value) && a.Lease == b.Lease
 }
@@ -136,7 +141,7 @@ func (v *visit) showValue(stored []byte) valueView {
 	} else if !values.IsText(value) {
 		view.Form = "hex"
 	}
-	pattern, _ := v.searchPattern() // the value does without its mark
+	pattern, _ := v.searchPattern() // with an invalid pattern, the value is shown without a highlight
 	wanted := v.Here.Get("as")
 	if wanted == "" && isJSON && locate(pattern, value) != nil && locate(pattern, indented) == nil {
 		wanted = "text"
@@ -194,7 +199,8 @@ func (v *visit) compare(before, after []byte) *diffView {
 	return view
 }
 
-// addDiff compares the shown version with another, the older one first.
+// addDiff compares the shown version with the version at the revision in the parameter "base", or by default with the
+// previous version. The diff always goes from the older to the newer of the two.
 func (v *visit) addDiff(view *keyView, shown *mvccpb.KeyValue) error {
 	base, err := v.revisionIn("base")
 	if err != nil || base == 0 && shown.Version == 1 {
@@ -202,7 +208,7 @@ func (v *visit) addDiff(view *keyView, shown *mvccpb.KeyValue) error {
 	}
 	older, _, err := v.read(view.Row.Name, cmp.Or(base, shown.ModRevision-1))
 	if base == 0 && errors.Is(err, rpctypes.ErrCompacted) {
-		return nil // the list of versions says so
+		return nil // the list of versions shows that the previous version is compacted
 	} else if err != nil {
 		return err
 	}
@@ -216,8 +222,10 @@ func (v *visit) addDiff(view *keyView, shown *mvccpb.KeyValue) error {
 	return nil
 }
 
-// addVersions reads each version at the revision just before the next. A watch would make etcd scan all its history.
-// A version's link names that revision too, because its own may be compacted.
+// addVersions fills view.Versions, going back from view.Top. It finds each older version by reading the key at the
+// revision just before the newer version was written. It uses no watch, because a watch would make etcd scan its whole
+// history. Each version's link uses the revision at which the version was read, because the version's own ModRevision
+// may be compacted.
 func (v *visit) addVersions(view *keyView) error {
 	var size int64
 	began := time.Now()
@@ -245,11 +253,12 @@ func (v *visit) addVersions(view *keyView) error {
 	return nil
 }
 
-// findDeleted leads to the version that the key's last deletion up to the revision has removed.
+// findDeleted finds the key's last deletion up to the requested revision, and redirects to the version that this
+// deletion removed.
 func (v *visit) findDeleted() error {
 	key := v.Here.Get("key")
 	v.locate(key)
-	_, present, err := v.read(key, 0) // the revision itself may be compacted
+	_, present, err := v.read(key, 0) // read the present, because the requested revision may be compacted
 	if err != nil {
 		return err
 	}
@@ -291,7 +300,7 @@ func (v *visit) download() error {
 	case err != nil:
 		return err
 	case pair == nil:
-		v.redirect(v.Here.On("key")) // it says so, and offers the deleted version
+		v.redirect(v.Here.On("key")) // the key's page reports the missing key, and offers the deleted version
 		return nil
 	case v.hides(key):
 		return refusal("This value is hidden. Show it first.")

@@ -23,25 +23,28 @@ import (
 const (
 	pageLeases   = 50
 	leasesAtOnce = 5
-	// listedLeaseKeys is how many of its keys a lease has in the list of all.
+	// listedLeaseKeys is how many keys of each lease the list of all leases shows.
 	listedLeaseKeys = 3
-	// leaseResponseBytesMax bounds the IDs of all leases, and the keys of one. The API has no pages for either.
+	// leaseResponseBytesMax limits the response that lists all leases, and the response that lists one lease's keys.
+	// etcd's API cannot paginate either of them.
 	leaseResponseBytesMax = 4 << 20
-	// contendersMax keeps a member from sorting a large folder that is no lock.
+	// contendersMax is the largest number of keys that the lock page asks a member to sort. The limit protects the member
+	// if the prefix is really a large folder, and not a lock.
 	contendersMax = 10000
 )
 
 type leaseView struct {
 	ID int64
-	// TTL is the remaining time in seconds, and Granted the time that a renewal sets.
+	// TTL is the remaining time, and Granted is the time to which a keep-alive resets it. Both are in seconds.
 	TTL, Granted int64
 	Keys         []row
-	// Further counts the keys behind those, of which Next is the first.
+	// Further is the number of keys that follow Keys and are not shown. Next is the first of them.
 	Further int64
 	Next    string
-	// Note says why the keys are not known.
+	// Note explains why the lease's keys could not be read, or is empty.
 	Note string
-	// Decimal, unless 0, is another live lease, which the typed ID names as a decimal number.
+	// Decimal is set if the ID that the user typed matches two live leases, one in hexadecimal and one in decimal. The
+	// page shows the first lease, and Decimal is the ID of the second.
 	Decimal int64
 }
 
@@ -58,7 +61,7 @@ type leasesView struct {
 	Total  int64
 	// Next is the first ID of the next page.
 	Next string
-	// Note says why the leases are not known.
+	// Note explains why the leases could not be listed, or is empty.
 	Note string
 }
 
@@ -70,7 +73,7 @@ func parseLease(text string) (int64, error) {
 	return id, nil
 }
 
-// readLease returns a lease with up to keysMax of its keys, from the parameter "from" on.
+// readLease returns a lease with up to keysMax of its keys, starting at the key in the URL parameter "from".
 func (v *visit) readLease(id int64, keysMax int) (leaseView, error) {
 	ctx, cancel := v.env.Timeout(v.ctx)
 	defer cancel()
@@ -101,7 +104,8 @@ func (v *visit) readLease(id int64, keysMax int) (leaseView, error) {
 	return view, nil
 }
 
-// readLeases reads the first leases: a page of them, or as many as listBudget allows.
+// readLeases reads the leases with the given IDs, in order. It stops after pageLeases leases, or once listBudget has
+// passed.
 func (v *visit) readLeases(ids []int64, keysMax int) (leases []leaseView, err error) {
 	began := time.Now()
 	for batch := range slices.Chunk(ids[:min(len(ids), pageLeases)], leasesAtOnce) {
@@ -151,7 +155,9 @@ func (v *visit) leases() error {
 	return render(v, http.StatusOK, "leases", view)
 }
 
-// jumpToLease takes a typed ID, which logs and -w json give in decimal. Of 1000, the hexadecimal reading comes first.
+// jumpToLease redirects to the lease whose ID the user has typed. The ID may be hexadecimal, or decimal as in logs and
+// in the output of -w json. An ID such as 1000 is valid in both forms. It is taken as hexadecimal, unless only the
+// decimal lease is alive. If both leases are alive, the page also links to the decimal one.
 func (v *visit) jumpToLease() error {
 	text := strings.TrimSpace(v.Here.Get("id"))
 	id, invalid := parseLease(text)
@@ -189,13 +195,15 @@ func (v *visit) lease() error {
 	if err != nil {
 		return err
 	}
-	view.Decimal, _ = strconv.ParseInt(v.Here.Get("decimal"), 10, 64) // the page does without its note
-	// The API returns all keys of a lease at once. Of a large one, only the time is kept current.
+	view.Decimal, _ = strconv.ParseInt(v.Here.Get("decimal"), 10, 64) // if invalid, the page omits the second lease
+	// The API returns all keys of a lease at once, so the page is polled only if it shows all of them. For a lease with
+	// more keys, only the remaining time is refreshed.
 	v.Polls = !view.Ended() && view.Note == "" && view.Further == 0 && v.Here.Get("from") == ""
 	return render(v, http.StatusOK, "lease", view)
 }
 
-// remaining renews the times on a page, without listing leases or their keys again.
+// remaining returns the remaining times of the leases in the "id" parameters. The browser uses it to refresh those
+// times on a page, without listing the leases or their keys again.
 func (v *visit) remaining() error {
 	var ids []int64
 	for _, text := range v.Here.query["id"] {
@@ -214,12 +222,13 @@ func (v *visit) remaining() error {
 
 type lockView struct {
 	Prefix string
-	// Queue begins with the holder. Further contenders are only counted.
+	// Queue lists the lock's holder, followed by the first waiters. Further is the number of waiters that are not listed.
 	Queue   []row
 	Further int64
 }
 
-// lock shows the keys below a prefix as a lock or an election does: the oldest one wins.
+// lock shows the keys under a prefix as the queue of a lock or an election. They are sorted by create revision, so the
+// first key is the holder.
 func (v *visit) lock() error {
 	q := v.query()
 	v.locate(q.Prefix)
@@ -241,7 +250,7 @@ func (v *visit) lock() error {
 	}
 	if view.Further == 0 {
 		v.follow(v.Here, queue.Header.Revision)
-	} else { // events would not tell who moves up
+	} else { // watch events would not show which unlisted waiter moves into the list, so poll
 		v.Polls = v.Revision == 0
 	}
 	return render(v, http.StatusOK, "lock", view)
