@@ -8,16 +8,20 @@ import (
 	"time"
 )
 
-// A failed operation leaves the files unknown, and the member looks again. That is right for a disk that is away. But
-// no look helps where the cause is the mount or a limit of this process, and a member that waits passes its liveness
-// probe. So these failures end the start, as all do in etcd. They say nothing about the files, and start no repair.
+// After a failed file operation, the condition of the files is unknown, and the member makes another start attempt.
+// That is right for a disk that is briefly unavailable. But retrying cannot help if the cause is the mount or a limit
+// of this process. A waiting member also passes its liveness probe, so nothing would restart it.
+//
+// The failures in this file therefore end the start, as every failure does in etcd. They are no evidence that the files
+// are corrupt, so they never start a repair.
 
-// lastingAfter is how long a failure that has a passing cause too must come back at every look.
+// lastingAfter is how long a failure must recur in every start attempt before it ends the start. It applies to failures
+// that can also have a temporary cause.
 const lastingAfter = 10 * time.Second
 
-// lastingFailure is a failure that takes an operator or a new process.
+// lastingFailure is a kind of failed file operation that only an operator or a restart of the process can fix.
 type lastingFailure struct {
-	// op is the operation of the fs.PathError, or "" for any.
+	// op is the Op that the fs.PathError must have, or "" for any operation.
 	op     string
 	errno  syscall.Errno
 	after  time.Duration
@@ -25,16 +29,17 @@ type lastingFailure struct {
 }
 
 var lastingFailures = []lastingFailure{
-	// From any other operation, ENODEV means a device that is away.
+	// Only mmap counts. From any other operation, ENODEV means that the device is unavailable, which can pass.
 	{"mmap", syscall.ENODEV, 0,
 		"put --data-dir on a file system that supports shared memory mappings, unlike some shared folders and FUSE mounts"},
-	// Each look opens the files anew, which is enough unless the mount itself is stale.
+	// Each start attempt reopens the files. That cures a stale file handle, unless the mount itself is stale.
 	{"", syscall.ESTALE, lastingAfter, "mount the file system again, and restart this member or its container"},
-	// Clients may hold the descriptors for a moment. ENFILE depends on other processes, and can pass at any time.
+	// EMFILE can be brief, while clients' connections use up the descriptors. ENFILE is not listed, because it depends on
+	// other processes, and can pass at any time.
 	{"", syscall.EMFILE, lastingAfter, "raise the limit on open files (ulimit -n, or LimitNOFILE in a systemd unit)"},
 }
 
-// lastingFailureOf returns the kind of a failure, or nil if it can pass by itself.
+// lastingFailureOf returns the entry of lastingFailures that matches failure, or nil if the failure can pass by itself.
 func lastingFailureOf(failure error) *lastingFailure {
 	var op string
 	if failed, found := errors.AsType[*fs.PathError](failure); found {
@@ -48,13 +53,14 @@ func lastingFailureOf(failure error) *lastingFailure {
 	return nil
 }
 
-// failureStreak is the lasting failure that the last looks have met.
+// failureStreak records which kind of lasting failure the latest start attempts have all met, and since when.
 type failureStreak struct {
 	kind  *lastingFailure
 	since time.Time
 }
 
-// evaluate takes what has left a fact of a look unknown, or nil. It returns the refusal once that has lasted.
+// evaluate takes the error for which a start attempt would wait, or nil. Once the same kind of lasting failure has
+// recurred for long enough, evaluate returns the error that ends the start. Until then it returns nil.
 func (o *failureStreak) evaluate(failure error, now time.Time) error {
 	if kind := lastingFailureOf(failure); kind != o.kind {
 		*o = failureStreak{kind, now}

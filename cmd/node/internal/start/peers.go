@@ -16,26 +16,31 @@ import (
 	"troupe/proto/etcdversion"
 )
 
-// Some slips show only at the peers. Each has a pattern in the files and the flags that an ordinary restart lacks, so
-// that asks nobody. A peer that does not answer proves nothing, and keeps no member down.
+// Some operator errors can be detected only by asking the peers, such as a restore of only one member. Each of them
+// leaves a pattern in the files and the flags that an ordinary restart does not have, so an ordinary restart asks no
+// peer. A peer that does not respond proves nothing, and never keeps a member from starting.
 
 const (
-	// startingTimeout is short because members that start together have bound their peer ports, but do not serve them yet.
+	// startingTimeout limits a query to peers that may be starting at the same time. It is short because such peers have
+	// bound their peer ports but do not serve them yet, so the query often takes the whole timeout.
 	startingTimeout = time.Second
-	// versionTimeout is for members that may start together too. A peer that misses it is left to the transport.
+	// versionTimeout limits a query for the peers' etcd versions. These peers may also be starting at the same time. If a
+	// peer does not respond in time, the peer transport checks its version later.
 	versionTimeout = 2 * time.Second
-	// runningTimeout is for the peers of a member that starts on its own.
+	// runningTimeout limits a query to peers that should already be running, because only this member is starting.
 	runningTimeout = 3 * time.Second
 )
 
-// inquiry is a question to the peers, with the pure function that makes a fact of their answers.
+// inquiry is a query to the peers, together with the pure function that derives the fact Peers from their responses.
 type inquiry struct {
 	peers.Question
-	// evaluate explains an objection with its error. Unless the question says otherwise, an objection is decisive.
+	// evaluate returns the fact, and an error if the responses are a reason not to start. Unless Question.Decisive is set,
+	// the query ends as soon as evaluate returns an error.
 	evaluate func([]peers.Response) (Peers, error)
 }
 
-// ask returns the answers of a look. Only its first question is sent, which goes to every peer that a later one needs.
+// ask returns the peers' responses for a start attempt. Only the attempt's first question that has URLs is sent, and
+// later calls return the same responses. So the first question must go to every peer that a later one needs.
 func (o *Opener) ask(ctx context.Context, l *attempt, q peers.Question) []peers.Response {
 	if !l.asked && len(q.URLs) > 0 {
 		l.asked = true
@@ -44,7 +49,8 @@ func (o *Opener) ask(ctx context.Context, l *attempt, q peers.Question) []peers.
 	return l.responses
 }
 
-// inquire sets the fact Peers. It fails only if the member is being stopped, which makes any peer seem silent.
+// inquire runs an inquiry, and sets the fact Peers. It returns an error only if ctx has ended because the member is
+// being stopped. Every peer then seems unresponsive, so the fact must not be trusted.
 func (o *Opener) inquire(ctx context.Context, l *attempt, i inquiry) error {
 	if i.Decisive == nil {
 		i.Decisive = func(responses []peers.Response) bool {
@@ -56,8 +62,8 @@ func (o *Opener) inquire(ctx context.Context, l *attempt, i inquiry) error {
 	return ctx.Err()
 }
 
-// gatherPeers takes open files, to which at most one of the rules applies. A forced start leaves its member without
-// peers, so only the force itself can be a slip.
+// gatherPeers sets the fact Peers for files that are open. At most one inquiry applies to them. With
+// --force-new-cluster the member will have no peers left, so the only operator error to check for is the flag itself.
 func (o *Opener) gatherPeers(ctx context.Context, l *attempt) error {
 	f, c := o.opened.Files, o.Config
 	stored := f.Restored.Membership
@@ -83,9 +89,13 @@ func (o *Opener) gatherPeers(ctx context.Context, l *attempt) error {
 	return nil
 }
 
-// ranAlone is about the first start with a cluster's settings on a machine that has run without any, as the packaged
-// service does once it is installed. A restart ignores --initial-cluster, so each such machine would stay a cluster of
-// its own. With `existing`, this one may be about to add the listed members, so one of them must answer.
+// ranAlone returns the inquiry for a machine that has run with the default settings, and is started with a cluster's
+// settings for the first time. The packaged service runs with the defaults as soon as it is installed. A restart
+// ignores --initial-cluster, so each such machine would remain a cluster of its own. The inquiry therefore refuses the
+// start.
+//
+// With --initial-cluster-state=existing, the operator may be about to add the listed members to this member's cluster.
+// In that case the start is refused only if one of the listed members responds.
 func ranAlone(c *config.Config) (i inquiry) {
 	existing := c.InitialClusterState == "existing"
 	if existing {
@@ -102,11 +112,15 @@ func ranAlone(c *config.Config) (i inquiry) {
 	return i
 }
 
-// eachAlone is about a cluster of one whose list has other members. If each was restored or first run without the
-// cluster's flags, their clients would get different answers. It is not for a member that clients may already depend
-// on, since the other could be the mistake.
+// eachAlone returns the inquiry for files that contain a cluster of one member, although --initial-cluster lists more.
+// Suppose that m1, m2 and m3 were each restored, or first run, without the cluster's flags. They would be three
+// separate clusters, and their clients would see different data. So the start is refused if another listed member runs
+// as a cluster of one too.
+//
+// gatherPeers skips this inquiry for a member that has already served keys. Clients may depend on that member, and the
+// mistake could be at the other one.
 func eachAlone(c *config.Config) inquiry {
-	isAlone := func(a peers.Response) bool { // a joiner may know only this member so far
+	isAlone := func(a peers.Response) bool { // a peer that is joining this member may list only this member so far
 		return len(a.Members) == 1 && !slices.Equal(a.Members[0].PeerURLs, config.URLStrings(c.AdvertisePeerURLs))
 	}
 	return inquiry{listedQuestion(c), func(responses []peers.Response) (Peers, error) {
@@ -120,8 +134,11 @@ func eachAlone(c *config.Config) inquiry {
 	}}
 }
 
-// listedQuestion goes to the other members of --initial-cluster. Members that start together answer only after their
-// own looks. So each waits longer than the one whose name comes before its own, and only the first serves.
+// listedQuestion returns a question to the other members of --initial-cluster.
+//
+// A member responds only after its own start attempt has ended. If m1, m2 and m3 started together with equal timeouts,
+// none would get a response, and all would serve. So the timeout grows with the position of the member's name in the
+// sorted list. m1 gives up first and serves, while m2 and m3 are still waiting and get m1's response.
 func listedQuestion(c *config.Config) (q peers.Question) {
 	listed := config.Listed(c)
 	names := slices.Sorted(maps.Keys(listed))
@@ -135,8 +152,9 @@ func listedQuestion(c *config.Config) (q peers.Question) {
 	return q
 }
 
-// restoredAlone is about the first start after a restore. A peer with the same cluster ID that knows the member from
-// before was not restored, and its leader would replay the old log over the backup.
+// restoredAlone returns the inquiry for the first start after a restore. Suppose that m1 was restored with its old IDs,
+// while m2 and m3 still run on their old data. Their leader would replay the old log over m1's restored data. So the
+// start is refused if a peer with the same cluster ID lists this member as having run before.
 func restoredAlone(stored *proto.Membership, self proto.MemberID, cluster proto.ClusterID) inquiry {
 	knowsMember := func(a peers.Response) bool {
 		return a.Cluster == cluster && a.Lists(func(m proto.Member) bool { return m.ID == self && hasStarted(m) })
@@ -153,9 +171,12 @@ func restoredAlone(stored *proto.Membership, self proto.MemberID, cluster proto.
 	}}
 }
 
-// forcedBesideQuorum is about a --force-new-cluster that would split a sound cluster, and drop the writes that this
-// member has missed. A real recovery passes, because it lacks a quorum. So does a copy of the files at another address,
-// which takes nothing from the others.
+// forcedBesideQuorum returns the inquiry for the first use of --force-new-cluster on these files. In a healthy cluster,
+// the flag would split the cluster, and drop the writes that this member has missed. So the start is refused if a peer
+// has a quorum, and lists this member at one of this member's peer URLs.
+//
+// A real recovery passes, because the peers have no quorum. A copy of the files at another address passes too, because
+// it takes no member away from the cluster.
 func forcedBesideQuorum(known *proto.Membership, self proto.Member) inquiry {
 	listsSelf := func(a peers.Response) bool {
 		return a.Lists(func(m proto.Member) bool { return m.ID == self.ID && sharesURL(m, self) })
@@ -170,9 +191,13 @@ func forcedBesideQuorum(known *proto.Membership, self proto.Member) inquiry {
 	}}
 }
 
-// forcedAgain is about a flag that has been used on the files before. It was probably left in the configuration, so it
-// is enough that a majority runs. A copy passes if its original answers. Other URLs alone do not show a copy, since a
-// member with data needs no --initial-advertise-peer-urls.
+// forcedAgain returns the inquiry for a --force-new-cluster that has been used on these files before. The flag was
+// probably left in the configuration by mistake. So the start is already refused if a majority of the voters runs,
+// counting this member, even if they have no quorum.
+//
+// A copy of the files at other peer URLs passes if the original member responds at the stored URLs. Different URLs
+// alone do not prove that the files are a copy, because a member with data can run without
+// --initial-advertise-peer-urls.
 func forcedAgain(known *proto.Membership, self proto.Member) inquiry {
 	q := peers.Question{URLs: peerURLs(voters(known), self.ID), Timeout: runningTimeout}
 	if len(q.URLs) == 0 {
@@ -198,8 +223,9 @@ func notForced(operatorError string) error {
 		"unless it has other peer URLs and its original runs", operatorError)
 }
 
-// oldEtcd is about the files of etcd 3.1 to 3.4, which must stay as they are while another member still runs that
-// version. 3.0 is what any new cluster may have.
+// oldEtcd returns the inquiry for files whose cluster version is 3.1 to 3.4. Opening would change these files, so the
+// start is refused while another member still runs an etcd that old. A cluster version of 3.0 does not count, because
+// any new cluster may have it.
 func oldEtcd(stored *proto.Membership, self proto.MemberID) inquiry {
 	q := peers.Question{Timeout: versionTimeout, Version: true}
 	if v := etcdversion.Of(stored.ClusterVersion); v.Minor > 0 && v.Less(etcdversion.V35) {
@@ -215,7 +241,8 @@ func oldEtcd(stored *proto.Membership, self proto.MemberID) inquiry {
 	}}
 }
 
-// checkOldEtcd is datafiles.Seams.CheckPeers.
+// checkOldEtcd is datafiles.Seams.CheckPeers. It aborts the opening of the files, before they change, if a peer runs
+// etcd 3.4 or older.
 func (o *Opener) checkOldEtcd(ctx context.Context, l *attempt, stored *proto.Membership, self proto.MemberID) error {
 	if err := o.inquire(ctx, l, oldEtcd(stored, self)); err != nil || l.peersErr == nil {
 		return err
@@ -223,19 +250,23 @@ func (o *Opener) checkOldEtcd(ctx context.Context, l *attempt, stored *proto.Mem
 	return untouchedError{l.peersErr}
 }
 
-// markReplaceable marks a WAL whose damage hides applied entries, if the other voters have a quorum without it. etcd
-// cuts such a WAL off and then panics at the leader's first heartbeat. This is the only mark that etcd does not share:
-// the member can only be replaced, and the cluster has its data.
+// markReplaceable marks l.filesErr as fatal if the WAL is corrupt, has lost entries that the database has applied, and
+// a majority of the voters runs without this member. Scripts around etcd take the log level fatal to mean "delete the
+// data directory and join again". That is right here: the member can only be replaced, and the cluster has its data.
+//
+// This is the only error that troupe logs at level fatal although etcd does not. etcd truncates such a WAL, and then
+// panics at the leader's first heartbeat.
 func (o *Opener) markReplaceable(ctx context.Context, l *attempt) {
 	known := cmp.Or(datafiles.MembersOfLostWAL(l.filesErr), &proto.Membership{})
-	// This member's own port is not served yet, so it does not count.
+	// The query includes this member's own peer port. That port is not served yet, so this member is not counted.
 	runs := func(responses []peers.Response) bool { return majorityRuns(known, 0, responses) }
 	if runs(o.ask(ctx, l, peers.Question{URLs: peerURLs(voters(known), 0), Timeout: runningTimeout, Decisive: runs})) {
 		l.filesErr = fatal.Mark(l.filesErr)
 	}
 }
 
-// majorityRuns reports whether the voters that have answered are a majority, together with self unless that is 0.
+// majorityRuns reports whether the voters that have responded are a majority. The member self counts as running without
+// a response, unless self is 0.
 func majorityRuns(known *proto.Membership, self proto.MemberID, responses []peers.Response) bool {
 	all := voters(known)
 	running := 0
@@ -247,7 +278,7 @@ func majorityRuns(known *proto.Membership, self proto.MemberID, responses []peer
 	return running > len(all)/2
 }
 
-// hasResponded reports whether a peer at one of the member's URLs lists it.
+// hasResponded reports whether a response has come from one of member's peer URLs, and lists member's ID.
 func hasResponded(member proto.Member, responses []peers.Response) bool {
 	return slices.ContainsFunc(responses, func(a peers.Response) bool {
 		return slices.Contains(member.PeerURLs, a.URL) && a.Lists(func(m proto.Member) bool { return m.ID == member.ID })
@@ -262,7 +293,7 @@ func voters(m *proto.Membership) []proto.Member {
 	return slices.DeleteFunc(slices.Clone(m.Members), func(m proto.Member) bool { return m.IsLearner })
 }
 
-// peerURLs returns those of all members but self.
+// peerURLs returns the peer URLs of all members except self.
 func peerURLs(members []proto.Member, self proto.MemberID) (urls []string) {
 	for _, m := range members {
 		if m.ID != self {

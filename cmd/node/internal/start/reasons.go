@@ -15,19 +15,19 @@ import (
 	"troupe/storeactor"
 )
 
-// attempt is the facts of one look, each with the error that explains it, if any.
+// attempt holds the Facts of one start attempt, and for each fact the error that explains it, if any.
 type attempt struct {
 	Facts
 	filesErr, ownerErr, backupErr, earlierErr, peersErr, repairErr, writesErr error
 	learnt                                                                    member.Learnt
-	// asked says that this look has asked the peers, and responses is what they have said.
+	// asked is true once this attempt has queried the peers. responses are the results of that query.
 	asked     bool
 	responses []peers.Response
-	// waysOut is the advice for damaged files.
+	// waysOut is the advice on how to recover from corrupt files.
 	waysOut string
 }
 
-// failure returns the error of the file operation that the member would wait for, or nil.
+// failure returns the error of the failed file operation because of which this attempt decides to wait, or nil.
 func (l *attempt) failure() error {
 	switch {
 	case Decide(l.Facts).Action != member.ActionWait:
@@ -38,7 +38,7 @@ func (l *attempt) failure() error {
 	return cmp.Or(l.repairErr, l.earlierErr)
 }
 
-// The other methods of this file are the reasons of the table's rows.
+// The following methods of attempt are the values of Row.reason in table.go. Each returns the message for the operator.
 
 func (l *attempt) unknownFiles() error {
 	if errors.Is(l.filesErr, storeactor.ErrFileLocked) {
@@ -61,14 +61,14 @@ func (l *attempt) otherTimeline() error {
 
 func (l *attempt) damage() error {
 	err := l.filesErr
-	if l.Files != FilesSetAside && !errors.Is(err, raftactor.ErrDataRolledBack) { // those have their advice
+	if l.Files != FilesSetAside && !errors.Is(err, raftactor.ErrDataRolledBack) { // both already contain advice
 		err = fmt.Errorf("%w. %s", err, l.waysOut)
 	}
 	if l.writesErr != nil {
 		err = fmt.Errorf("%w. It cannot write new files: %w", err, l.writesErr)
 	}
 	if l.Mode&(Auto|AutoAlone) != 0 {
-		return fatal.Unmark(err) // a script would delete the files that a refused repair has spared
+		return fatal.Unmark(err) // at level fatal, a script would delete the files that were not repaired
 	}
 	return err
 }
@@ -77,7 +77,8 @@ func (l *attempt) unrepaired() error {
 	return fatal.Unmark(fmt.Errorf("%w. This member does not repair itself: %w", l.damage(), l.repairErr))
 }
 
-// refusal prefers the error that has ended the opening, which wraps that of the peers.
+// refusal returns the peers' objection to the start. If that objection has aborted the opening of the files, refusal
+// returns filesErr, which wraps peersErr.
 func (l *attempt) refusal() error { return cmp.Or(l.filesErr, l.peersErr) }
 
 func (l *attempt) otherOwner() error { return l.ownerErr }
@@ -90,7 +91,7 @@ func (l *attempt) notForced() error {
 	return fmt.Errorf("--force-new-cluster has changed nothing, because %w", l.backupErr)
 }
 
-// waysOut names the copies that could replace damaged files, the best first.
+// waysOut returns the advice for a member with corrupt files. It lists the ways to get the data back, the best first.
 func (o *Opener) waysOut() string {
 	rejoin := "remove this member and add it again"
 	if repair.Enabled(o.Config) {
@@ -107,7 +108,9 @@ func (o *Opener) waysOut() string {
 		"` saves what can be read, which may include wrong values"
 }
 
-// ReferToNextStart completes the failure of a member that has stopped because of a finding. Others pass unchanged.
+// ReferToNextStart adds advice to the error with which a running member has stopped, if the next start will deal with
+// the cause. That is so for a corrupt or unreadable database, and for rolled-back data on a member that may repair
+// itself. Other errors are returned unchanged.
 func ReferToNextStart(cfg *config.Config, failure error) error {
 	switch {
 	case errors.Is(failure, storeactor.ErrFileDamaged), errors.Is(failure, storeactor.ErrFileUnreadable):

@@ -13,24 +13,26 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// A failed read says nothing about a file. The path to the disk may be down for some seconds, and then all reads fail.
-// A bad sector is different: it fails at every look, while the blocks around it can be read. Only that is damage.
+// A failed read does not show that a file is corrupt. The connection to the disk may be down for some seconds, and then
+// all reads fail. A bad sector is different: the same block fails in every start attempt, while other blocks can be
+// read. An unreadable file counts as corrupt only in that case.
 
 const (
-	// badSectorAfter is how long one block must fail at every look.
+	// badSectorAfter is how long the same block must fail in every start attempt before it counts as a bad sector.
 	badSectorAfter = 30 * time.Second
 	blockBytes     = 4 << 10
 	scanBytes      = 1 << 20
 )
 
-// suspect is the block that the last looks could not read.
+// suspect is the block of a file that the latest start attempts could not read, and the time of the first failure.
 type suspect struct {
 	path   string
 	offset int64
 	since  time.Time
 }
 
-// evaluate returns the condition of the files after an operation on one of them has failed.
+// evaluate classifies the files after an operation on one of them has failed. It returns FilesOnBadSector once the same
+// block in the snapshot or WAL directory has been unreadable for badSectorAfter, and FilesUnknown otherwise.
 func (s *suspect) evaluate(o *Opener, failure error) (Files, error) {
 	path := pathOf(failure)
 	dir := filepath.Dir(filepath.Clean(path))
@@ -51,7 +53,8 @@ func (s *suspect) evaluate(o *Opener, failure error) (Files, error) {
 	return FilesUnknown, failure
 }
 
-// adviseOnSmallFile names the choice for a file that holds no data. It is not worth a repair.
+// adviseOnSmallFile adds advice to failure if path is one of the small files in member/ that the member can start
+// without. Such a file contains no keys, so it is not worth a repair, and the operator may delete it instead.
 func adviseOnSmallFile(c *config.Config, path string, failure error) error {
 	switch filepath.Base(path) {
 	case "findings", "backup-chains", "forced-out":
@@ -73,8 +76,9 @@ func pathOf(failure error) string {
 	return ""
 }
 
-// findBadBlock returns the first block of a file that cannot be read. alone says that there is one, and that the disk
-// delivers the file's first or last block. For a file of one block, it must deliver the first of the witness.
+// findBadBlock returns the offset of the first block of a file that cannot be read. alone is true if there is such a
+// block although the disk works otherwise. The disk counts as working if the file's first or last block can be read.
+// For a file of only one block, the first block of the file witness is read instead.
 func findBadBlock(d disk.Disk, path, witness string) (offset int64, alone bool) {
 	file, err := d.Open(path)
 	if err != nil {
@@ -129,7 +133,7 @@ func readableAt(d disk.Disk, path string, offset int64) bool {
 type Rereader struct {
 	Disk disk.Disk
 	Path string
-	// bad is the block that has failed last. The whole file is read only once that one can be.
+	// bad is the offset of the block that has failed last. Readable scans the whole file only if that block can be read.
 	bad int64
 }
 

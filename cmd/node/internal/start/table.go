@@ -2,30 +2,30 @@ package start
 
 import "troupe/cmd/node/member"
 
-// Row is one case of a start.
+// Row is one case in the table that decides a start attempt. It maps a set of Facts to an action.
 type Row struct {
-	// Name says what the case is.
+	// Name describes the case.
 	Name string
-	// when has the values that each fact may have. A fact that it leaves out does not matter.
+	// when holds, for each fact, the set of values that this row matches. A fact that is zero matches any value.
 	when   Facts
 	Action member.Action
-	// reason gives the message, with the remedy. It is nil if nothing keeps the member from serving.
+	// reason returns the message for the operator, including the remedy. It is nil for a row that reports no problem.
 	reason func(*attempt) error
 }
 
-// Sets of values that several rows name.
+// These are sets of values that several rows use.
 const (
 	automatic = Auto | AutoAlone | AutoForced
 	forced    = Forced | AutoForced
-	// checked are the modes in which the owner and the archive can keep sound files from serving.
+	// checked are the modes in which intact files are served only after their owner and the backup have been checked.
 	checked = automatic | Forced
 	lost    = FilesDamaged | FilesOnBadSector
-	// usable are the files that the peers can object to.
+	// usable are the conditions of the files in which the fact Peers matters.
 	usable    = FilesSound | FilesUntouched
 	unopposed = PeersDoNotObject | PeersHaveBootstrapped
 )
 
-// table has exactly one row for each combination of facts, so their order does not matter.
+// table has exactly one row for each combination of facts, so the order of the rows does not matter.
 var table = []Row{
 	{"a file cannot be read or written",
 		Facts{Files: FilesUnknown},
@@ -33,7 +33,7 @@ var table = []Row{
 	{"a flag or a mount keeps the files from being used",
 		Facts{Files: FilesRefused},
 		member.ActionRefuse, (*attempt).refusedFiles},
-	// A repair would drop what may be the only copy of acknowledged writes.
+	// These files are not repaired, because they may be the only copy of some acknowledged writes.
 	{"the other members have contradicted the files",
 		Facts{Files: FilesOfOtherTimeline},
 		member.ActionRefuse, (*attempt).otherTimeline},
@@ -63,14 +63,16 @@ var table = []Row{
 		Facts{Files: FilesSetAside, Writes: WritesShown},
 		member.ActionReplace, (*attempt).damage},
 
-	// It may have voted and acknowledged entries, and raft is only safe if it remembers both.
+	// This initial member has lost its data. It may have voted and acknowledged entries, and raft is only safe if a member
+	// remembers both.
 	{"a founder has run before",
 		Facts{Files: usable, Peers: PeersKnowInitialMember},
 		member.ActionRefuse, (*attempt).refusal},
 	{"a founder was added to a running cluster",
 		Facts{Files: usable, Peers: PeersHaveAdded},
 		member.ActionRefuse, (*attempt).refusal},
-	// A script that founds a cluster again stops the old members one after the other.
+	// The member waits instead of exiting, because a script that bootstraps a cluster again stops the old members one
+	// after the other.
 	{"an earlier cluster still lists a founder",
 		Facts{Files: usable, Peers: PeersOfEarlierCluster},
 		member.ActionPostpone, (*attempt).refusal},
@@ -137,7 +139,8 @@ var table = []Row{
 	{"--force-new-cluster would drop archived writes",
 		Facts{Mode: forced, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf, Backup: BackupAhead},
 		member.ActionRefuse, (*attempt).notForced},
-	// An outage of the object store must not become one of the cluster. The check is not passed, but stays due.
+	// An outage of the object store must not become an outage of the cluster, so the member serves. The check does not
+	// count as passed: with --initial-cluster-state=auto, the running member repeats it.
 	{"the archive cannot be read, and has never objected",
 		Facts{Mode: checked, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf,
 			Backup: BackupUnknown, Earlier: EarlierAgreed},
@@ -152,7 +155,7 @@ var table = []Row{
 		member.ActionWait, (*attempt).outdatedEarlier},
 }
 
-// Decide returns the row of the facts.
+// Decide returns the row of the table that matches f. Every fact in f must have a value.
 func Decide(f Facts) Row {
 	for _, row := range table {
 		if row.matches(f) {

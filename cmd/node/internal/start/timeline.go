@@ -19,37 +19,42 @@ import (
 	"troupe/proto"
 )
 
-// TimelineCheck compares a member's files with its archive. Two things can be wrong:
+// TimelineCheck checks whether the continuous backup shows that a member's files are outdated. It detects two cases:
 //
-//   - A restore has replaced their cluster. Package backuprules has the rules.
-//   - The archive reaches further, and no leader can send the rest. That concerns the survivor of a lost quorum, and a
-//     sole member on an older copy of its disk.
+//   - A restore has replaced the cluster that the files belong to. Package backuprules has the rules for this case.
+//   - The backup contains later writes than the files, and no leader can send them. This can happen to a survivor of a
+//     lost quorum that is started with --force-new-cluster. It can also happen to a cluster's only member that is
+//     started on an older copy of its disk.
 //
-// It is safe for concurrent use.
+// A TimelineCheck is safe for concurrent use.
 type TimelineCheck struct {
 	backup  *backuprules.Backup
 	cluster proto.ClusterID
 	mode    Mode
-	// end is where the files of a survivor or a sole member ended at the start. It is nil for any other member.
+	// end is the position at which the files ended when the member started. It is set only for a member that is started
+	// with --force-new-cluster and for a cluster's only member, and is nil otherwise.
 	end *backuprules.Position
-	// joined are the series of the archive that the files had been part of by then.
+	// joined are the IDs of the backup's series that this member had been part of before this start. A series is a
+	// sequence of chains that the members of one cluster have written one after the other.
 	joined []string
-	// behindBackup is the last finding that the member is behind this archive, or nil.
+	// behindBackup is the latest finding that this backup contains writes which the member lacks, or nil.
 	behindBackup atomic.Pointer[proto.Finding]
-	// due says that the member serves, although the start could not read the archive.
+	// due is true while the member serves without the check of the start, because the backup could not be read then.
 	due atomic.Bool
 }
 
-// behindEvidence is the Evidence of a finding that a member is behind its archive.
+// behindEvidence is the Evidence of a proto.BehindBackup finding. It is stored as JSON.
 type behindEvidence struct {
 	Cluster proto.ClusterID `json:"cluster"`
-	// ServedFrom is nil unless the member has served before it found that out. Its files have grown since, so only that
-	// position shows it. Series is the series that goes on beyond it.
+	// ServedFrom is set if the member had already begun to serve when it found that it was behind the backup. It is the
+	// position at which the files ended at that start. The files have grown since, so their present end would not show the
+	// missing writes. Series is the backup's series that continues beyond ServedFrom.
 	ServedFrom *backuprules.Position `json:"servedFrom,omitempty"`
 	Series     string                `json:"series,omitempty"`
 }
 
-// followTimeline notes what the archive will be asked about files that were just opened.
+// followTimeline sets o.timelineCheck for files that have just been opened, if they must be checked against the
+// continuous backup. It does not read the backup; AskBackup does that.
 func (o *Opener) followTimeline(f *datafiles.Files, stored findings.List) error {
 	mode := modeOf(o.Config)
 	if o.Backup == nil || mode == Manual {
@@ -77,11 +82,12 @@ func (o *Opener) followTimeline(f *datafiles.Files, stored findings.List) error 
 }
 
 func evidenceOf(f *proto.Finding) (e behindEvidence) {
-	_ = json.Unmarshal([]byte(f.Evidence), &e) // what cannot be decoded names no cluster, and is ignored
+	_ = json.Unmarshal([]byte(f.Evidence), &e) // invalid evidence leaves Cluster zero, so the finding is ignored
 	return e
 }
 
-// survivorEnd returns what --force-new-cluster would keep, or nil at the first start of the files.
+// survivorEnd returns the position up to which --force-new-cluster would keep the member's data. It returns nil at the
+// first start of new or restored files.
 func survivorEnd(f *datafiles.Files) *backuprules.Position {
 	if !f.Begun() || f.Origin() != "" {
 		return nil
@@ -90,7 +96,8 @@ func survivorEnd(f *datafiles.Files) *backuprules.Position {
 		Index: max(f.Restored.Index, proto.Index(f.Recovered.HardState.GetCommit()))}
 }
 
-// soleEnd returns the end of the WAL of a cluster's only member, or nil for any other.
+// soleEnd returns the end of the WAL if this member is its cluster's only member. It returns nil for any other member,
+// and if the WAL has a membership change that the database has not applied.
 func soleEnd(f *datafiles.Files) *backuprules.Position {
 	changesMembers := func(e *raftpb.Entry) bool {
 		return e.GetType() != raftpb.EntryNormal && proto.Index(e.GetIndex()) > f.Restored.Index
@@ -103,8 +110,9 @@ func soleEnd(f *datafiles.Files) *backuprules.Position {
 	return &backuprules.Position{Cluster: f.Meta.Cluster, Index: f.Recovered.Last(), Revision: f.Restored.Revision()}
 }
 
-// checkAtStart returns nil, a backuprules.SupersededError, or an error with a BehindBackup finding. Any other error
-// means that the answer is not known.
+// checkAtStart checks the files against the continuous backup, and calls answered whenever the object store responds.
+// It returns nil if the files are not outdated. If they are, it returns a backuprules.SupersededError, or an error with
+// a BehindBackup finding. Any other error means that the result is unknown.
 func (h *TimelineCheck) checkAtStart(ctx context.Context, answered func()) error {
 	b := *h.backup
 	b.Store = objectstore.Observed{Store: b.Store, Progress: func(context.Context) { answered() }}
@@ -123,13 +131,18 @@ func (h *TimelineCheck) checkAtStart(ctx context.Context, answered func()) error
 	return err
 }
 
-// Check is the check of a running member, with the same results. It is the full check of a start while that is due.
-// The archive actor writes nothing before it has passed, so the archive holds nothing of this run until then.
+// Check checks a running member against the continuous backup. Its errors mean the same as those of checkAtStart. It
+// always checks whether a restore has replaced the cluster. While Due is true, it also checks whether the backup
+// continues beyond the position at which the files ended at the start.
+//
+// The backup actor writes nothing until Check has passed. So the member's own new writes cannot make the backup seem to
+// be ahead of that position.
 func (h *TimelineCheck) Check(ctx context.Context, chains []string) error {
 	if err := h.backup.Check(ctx, h.cluster, chains); err != nil || !h.due.Load() {
 		return err
 	}
-	// If another check has passed meanwhile, this one may have read what the member has archived since.
+	// Ignore an error if a concurrent Check has passed meanwhile. This call may then have read entries that the member has
+	// backed up since.
 	if err := h.checkReverted(ctx, h.backup, chains, h.end); err != nil && h.due.Load() {
 		return err
 	}
@@ -137,15 +150,16 @@ func (h *TimelineCheck) Check(ctx context.Context, chains []string) error {
 	return nil
 }
 
-// Due reports whether the start's check has still to be made up for.
+// Due reports whether the start could not read the backup, and no later Check has passed yet.
 func (h *TimelineCheck) Due() bool { return h.due.Load() }
 
-// checkReverted fails if a series that the files have been part of goes on beyond them. Any other series may be that
-// of an earlier cluster with the same ID.
+// checkReverted returns an error with a BehindBackup finding if the member's files have gone back to an older state.
+// That is so if a series of the backup that the member has been part of continues beyond the end of the files. Other
+// series are ignored, because they may come from an earlier cluster with the same ID.
 func (h *TimelineCheck) checkReverted(ctx context.Context, b *backuprules.Backup, chains []string,
 	servedFrom *backuprules.Position) error {
 	if refusal := h.behindBackup.Load(); refusal != nil {
-		if len(chains) == 0 { // a store that is not mounted looks empty
+		if len(chains) == 0 { // the backup's volume may not be mounted, so keep the earlier finding
 			return errorOf(*refusal)
 		}
 		if e := evidenceOf(refusal); e.ServedFrom != nil {
@@ -160,7 +174,8 @@ func (h *TimelineCheck) checkReverted(ctx context.Context, b *backuprules.Backup
 	return h.behind(goesOn(b.CheckReach(ctx, *h.end), h.joined...), servedFrom)
 }
 
-// goesOn drops a result of CheckReach that speaks of none of these series.
+// goesOn filters a result of CheckReach. It returns nil for a BehindError whose last segment belongs to none of the
+// given series, and returns any other err unchanged.
 func goesOn(err error, series ...string) error {
 	if behind, is := errors.AsType[*backuprules.BehindError](err); is && !slices.Contains(series, behind.Last.Series) {
 		return nil
@@ -190,7 +205,7 @@ func errorOf(f proto.Finding) error {
 	return &proto.FindingError{Finding: f, Err: errors.New(f.Reason)}
 }
 
-// earlier returns what the archive has said when it could last be read.
+// earlier returns the result that the check had when the backup could last be read.
 func (h *TimelineCheck) earlier() (Earlier, error) {
 	if refusal := h.behindBackup.Load(); refusal != nil {
 		return EarlierObjected, errorOf(*refusal)
