@@ -1,6 +1,6 @@
-// Package startupserver serves the ports of a member that has no data that it may serve. Peers get the answers of
-// package formation, probes learn what the member waits for, and gRPC clients are disconnected, so that they use the
-// others.
+// Package startupserver serves a member's ports while the member has no data that it may serve. Peers get responses to
+// the questions of package autobootstrap. Health probes are told what the member waits for. gRPC clients are
+// disconnected, so that they use the other members.
 package startupserver
 
 import (
@@ -24,9 +24,10 @@ import (
 )
 
 const (
-	// callerLifetime is how long a raft request counts. Members redial a peer several times a second.
+	// callerLifetime is how long Caller keeps reporting the sender of a raft request. A running member redials its peers
+	// several times a second.
 	callerLifetime = 5 * time.Second
-	// requestTimeout bounds a whole request. No connection is kept for a second one.
+	// requestTimeout bounds a whole request. A connection is never reused for a second request.
 	requestTimeout = 30 * time.Second
 	headerBytesMax = 64 << 10
 	callerBytesMax = 256
@@ -34,17 +35,17 @@ const (
 	connectionsMax = 1024
 )
 
-// Withheld begins what a member waits for that has data, but must not serve it.
+// Withheld is the prefix of Member.Waiting's result if the member has data, but must not serve it.
 const Withheld = member.NotServing
 
 // Member is the member actor.
 type Member interface {
 	Respond(context.Context, autobootstrap.Question) (*autobootstrap.Response, error)
-	// Waiting says what the member waits for.
+	// Waiting returns a description of what the member waits for.
 	Waiting() string
 }
 
-// Server is safe for concurrent use, except for Close.
+// Server serves the ports of a member whose start is delayed. It is safe for concurrent use, except for Close.
 type Server struct {
 	conns   conn.Set
 	ports   []*conn.Port
@@ -52,13 +53,13 @@ type Server struct {
 	call    atomic.Pointer[call]
 }
 
-// call is the last raft request.
+// call records the sender's peer URLs and the time of a raft request.
 type call struct {
 	from string
 	at   time.Time
 }
 
-// session is a connection without state.
+// session is a conn.Session that keeps no state.
 type session struct{}
 
 func (session) EndStreams()    {}
@@ -67,12 +68,12 @@ func (session) Calls() int64   { return 0 }
 func (session) Crowded() bool  { return false }
 func (session) Closed()        {}
 
-// New returns a lobby without ports.
+// New returns a Server that serves no ports yet.
 func New() *Server {
 	return &Server{conns: conn.Set{NewSession: func(*conn.Conn) conn.Session { return session{} }}}
 }
 
-// Caller returns the peer URL of a member that has just sent a raft request, or "".
+// Caller returns the peer URL of a member that has sent a raft request within the last callerLifetime, or "".
 func (l *Server) Caller() string {
 	if c := l.call.Load(); c != nil && time.Since(c.at) < callerLifetime {
 		return c.from
@@ -87,16 +88,16 @@ func (l *Server) ServePeers(listener net.Listener, m Member) {
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		if from := r.Header.Get("X-PeerURLs"); from != "" {
 			l.call.Store(&call{from[:min(len(from), callerBytesMax)], time.Now()})
-			// Without it the caller would report that this is no peer port.
+			// Without this header, the caller would report that the URL does not lead to a peer port.
 			w.Header().Set("X-Etcd-Cluster-ID", r.Header.Get("X-Etcd-Cluster-ID"))
 		}
-		w.Header().Set("X-Troupe", "1") // a caller that has HTTP_PROXY learns that the direct route works
+		w.Header().Set("X-Troupe", "1") // shows a caller with HTTP_PROXY that a direct connection reaches the peer
 		http.Error(w, "this member waits; its /readyz says why", http.StatusServiceUnavailable)
 	})
 	l.serve(listener, mux)
 }
 
-// ServeProbes serves any other port until Close.
+// ServeProbes serves health probes and metrics on a port other than a peer port, until Close.
 func (l *Server) ServeProbes(listener net.Listener, m Member, metrics prometheus.Gatherer) {
 	alive := func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") }
 	mux := http.NewServeMux()
@@ -128,14 +129,14 @@ func status(m Member) string {
 func (l *Server) serve(listener net.Listener, handler http.Handler) {
 	var protocols http.Protocols
 	protocols.SetHTTP1(true)
-	protocols.SetUnencryptedHTTP2(true) // the port has terminated TLS
+	protocols.SetUnencryptedHTTP2(true) // conn.Port has already terminated TLS
 	server := &http.Server{Protocols: &protocols, ReadTimeout: requestTimeout, WriteTimeout: requestTimeout,
 		MaxHeaderBytes: headerBytesMax, ErrorLog: log.New(io.Discard, "", 0), Handler: handler}
 	server.SetKeepAlivesEnabled(false)
 	port := l.conns.NewPort(listener, conn.PortConfig{HTTP: server,
 		Accepted: func(*conn.Conn) bool { return l.conns.Len() <= connectionsMax }})
 	l.ports = append(l.ports, port)
-	// A listener that fails now fails again for the member's own server, which reports it.
+	// The error can be dropped. A broken listener fails again for the member's real server, which reports the error.
 	l.serving.Go(func() { _ = port.Serve() })
 }
 
