@@ -19,7 +19,7 @@ type actor struct {
 	started time.Time
 	core    core
 	clients Clients
-	// serving and stopped are the Client's replies until they are answered.
+	// These are the replies that the Client waits on. Each is reset to the zero value once it has been sent.
 	serving actors.Reply[bool]
 	stopped actors.Reply[Outcome]
 	plan    actors.Reply[autobootstrap.Plan]
@@ -57,7 +57,7 @@ func (a *actor) Handle(_ actors.Self[message], batch []message) {
 	for _, m := range batch {
 		switch m := m.(type) {
 		case observed:
-			continue // only woke the actor
+			continue // this message only wakes the actor; observe has already read the facts
 		case begin:
 			a.clients = m.clients
 			if m.cfg != a.cfg {
@@ -69,11 +69,12 @@ func (a *actor) Handle(_ actors.Self[message], batch []message) {
 	}
 	a.client.awaited.Store(uint64(a.core.lag.index))
 	if a.core.state == Degraded {
-		a.client.Applied(a.cfg.Observe().Applied) // it may have been applied during this turn
+		a.client.Applied(a.cfg.Observe().Applied) // the store may have applied the awaited index during this turn
 	}
 }
 
-// observe gives the core its facts. Before Begin there are none, except during a search.
+// observe gives the core the current Facts. While the member searches for a cluster, the only fact is caller. In other
+// states there are no facts until Begin has brought Config.Observe.
 func (a *actor) observe() {
 	switch {
 	case a.core.state.searches():
@@ -176,8 +177,9 @@ func (a *actor) jobName(task Task) string {
 	return jobNames[task]
 }
 
-// stuckAfter is generous for a task that its own timeouts end. The others wait for a quorum, or for a job of the
-// backend, which shows its own progress.
+// stuckAfter returns how long the job of a task may run before it is reported as stuck. A task that has timeouts of its
+// own gets a generous margin beyond them. A task that gets actors.Never may wait indefinitely, for example for a
+// quorum, or for a job of the store that reports its own progress.
 func (a *actor) stuckAfter(task Task) time.Duration {
 	switch {
 	case task >= firstPeriodicJob:

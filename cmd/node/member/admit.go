@@ -10,15 +10,16 @@ import (
 	"troupe/raftactor"
 )
 
-// admission is the request to join that a leader is working on.
+// admission is the state of a leader that is handling another member's request to join.
 type admission struct {
 	asked
-	// refused is the last refusal that was logged. Candidates repeat their requests several times a second.
+	// refused is the last refusal that was logged. It keeps the same refusal from being logged again, because a candidate
+	// repeats its request several times a second.
 	refused string
 }
 
-// respondToPeers answers the questions of members without data, once this one has a cluster. It reports whether the
-// message was one of that exchange.
+// respondToPeers handles the questions of peers that search for a cluster, once this member has a cluster itself. It
+// also handles the end of the admit task. It returns false for any other message.
 func (c *core) respondToPeers(m message) bool {
 	switch m := m.(type) {
 	case asked:
@@ -86,8 +87,8 @@ func (c *core) runningResponse(m asked) *autobootstrap.Response {
 	return a
 }
 
-// admitTask makes the next change for a candidate, outside of the actor. Raft refuses the change if the membership or
-// the leader is no longer the one that it was decided on.
+// admitTask makes the next membership change that is needed to admit candidate. It runs as a job, outside of the actor.
+// Raft rejects the change if the membership or the leader has changed since admitTask read them.
 func admitTask(ctx context.Context, cfg *Config, candidate autobootstrap.Identity,
 ) (change autobootstrap.Change, err error) {
 	f := cfg.AutoBootstrap

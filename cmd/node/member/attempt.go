@@ -10,43 +10,48 @@ import (
 	"troupe/raftactor"
 )
 
-// A start looks at its files until the Opener says to serve or to refuse them. Waiting, Withheld, Postponed and
-// Repairing all look again, so that a fault that has passed, or an operator's remedy, needs no restart.
+// A starting member makes start attempts (Opener.TryOpen) until one of them decides to serve or to refuse the files.
+// The attempts go on in the states Waiting, Withheld, Postponed and Repairing. So the member needs no restart when a
+// fault has passed, or when an operator has fixed it.
 
 const (
-	// waitPauseMin follows the first look that leaves a fact unknown. The pause then doubles up to waitPauseMax.
+	// waitPauseMin is the first pause between two start attempts in the states Waiting and Postponed. The pause then
+	// doubles up to waitPauseMax.
 	waitPauseMin = 250 * time.Millisecond
 	waitPauseMax = 2 * time.Second
-	// repairPause separates the looks at damaged files, and withheldPause those that read the archive.
+	// repairPause is the pause between two start attempts in the state Repairing. withheldPause is the pause in the state
+	// Withheld, where an attempt may read the continuous backup.
 	repairPause   = 5 * time.Second
 	withheldPause = 10 * time.Second
-	// attemptPauseFactor is how many times longer a member pauses than it has looked, at least. A look may read the whole
-	// database.
+	// The pause after a start attempt is at least attemptPauseFactor times as long as the attempt took, because an attempt
+	// may read the whole database.
 	attemptPauseFactor = 2
-	// backupSilenceMax is how long an object store that has answered may be silent. It outlasts the S3 client's second
-	// attempt.
+	// backupSilenceMax is how long a start waits for the next response of an object store that has responded before. It is
+	// long enough for the S3 client's second attempt at a request.
 	backupSilenceMax = 25 * time.Second
 )
 
 // opening is the state of a member whose files are not open yet.
 type opening struct {
-	// active is false without an Opener, and once it has said to serve or to refuse.
+	// active is true while start attempts are being made. It is false without an Opener, and once an attempt has decided
+	// to serve or to refuse the files.
 	active bool
 	learnt Learnt
-	// attemptedAt is when the last look began, and nextAttempt when a repairing member looks again.
+	// attemptedAt is when the last start attempt began. nextAttempt is when a Repairing member makes its next one.
 	attemptedAt, nextAttempt time.Duration
-	// waitPause is the last pause of Waiting or Postponed.
+	// waitPause is the last pause between two start attempts in the state Waiting or Postponed.
 	waitPause time.Duration
-	// asking says that the next look waits for the archive.
+	// asking is true while the next start attempt waits for the task askBackup.
 	asking bool
-	// damage is why the member is repaired. mayEnroll says that the last look has allowed its replacement.
+	// damage describes the corruption because of which the member is being repaired. mayEnroll is true if the last start
+	// attempt has allowed the member to ask a leader to replace it.
 	damage    error
 	mayEnroll bool
-	// justLooked says that no round of questions has ended since the last look.
+	// justLooked is true from the end of a start attempt until the end of the next round of questions to the peers.
 	justLooked bool
 }
 
-// open handles the messages about looks and the archive, in any state. It reports whether the message was one of those.
+// open handles the messages of the tasks tryOpen and askBackup, in any state. It returns false for any other message.
 func (c *core) open(m message) bool {
 	switch m := m.(type) {
 	case archiveAnswered:
@@ -86,7 +91,8 @@ func (c *core) beginAttempt() {
 	o.learnt.BackupAsked = false
 }
 
-// giveUpOnBackup does not wait for the job, because a call that is blocked in a file system ignores its context.
+// giveUpOnBackup cancels the task askBackup, and begins the next start attempt without its result. It does not wait for
+// the job to end, because a call that is blocked in a file system ignores its context.
 func (c *core) giveUpOnBackup() {
 	if c.opening.asking {
 		c.emit(cancel{askBackup, context.DeadlineExceeded})
@@ -103,7 +109,7 @@ func (c *core) beginAttemptWithBackup() {
 	}
 }
 
-// decide acts on the result of a look.
+// decide acts on the result of a start attempt.
 func (c *core) decide(d Decision) {
 	o := &c.opening
 	rest := attemptPauseFactor * (c.now - o.attemptedAt)
@@ -155,7 +161,8 @@ func (c *core) pauseIn(s State, reason string, pause time.Duration) {
 	c.emit(arm{timer{taskTimer, tryOpen}, pause})
 }
 
-// searchIn begins the rounds of questions. A member keeps its ID, because a leader may have admitted that already.
+// searchIn enters state s, and begins the rounds of questions to the peers. If an earlier search has chosen a member
+// ID, the member keeps that ID, because a leader may have admitted it already.
 func (c *core) searchIn(s State, f *AutoBootstrap) {
 	c.opening.learnt.Plan = nil
 	c.search = search{autoBootstrap: f, self: c.search.self}
@@ -166,7 +173,8 @@ func (c *core) searchIn(s State, f *AutoBootstrap) {
 	c.emit(arm{timer{taskTimer, query}, 0})
 }
 
-// delayIn publishes the reason before the state, so that no probe gets that of an earlier state.
+// delayIn enters state s, unless the member is already in it. It publishes the reason first, so that no probe sees the
+// new state with the reason of the previous one.
 func (c *core) delayIn(s State, reason string) {
 	if c.state != s {
 		c.status = status{reason: c.describe(s, reason)}
@@ -175,15 +183,17 @@ func (c *core) delayIn(s State, reason string) {
 	}
 }
 
-// notServing is Waiting, Withheld and Postponed. To its peers the member is as silent as one that is down.
+// notServing handles a message in the states Waiting, Withheld and Postponed. It fails every question from a peer, so
+// the peers treat this member as if it were down.
 func (c *core) notServing(m message) {
 	if m, ok := m.(asked); ok {
 		c.emit(respond{to: m.reply})
 	}
 }
 
-// repairing asks the peers like a member without data. It looks at its files only between two rounds: if they were
-// sound again, it must not open them while a leader removes their member.
+// repairing handles a message in the state Repairing. The member asks its peers for a leader, like a member without
+// data. It repeats its start attempt only between two rounds of questions, never during one. The attempt might find the
+// files intact again, and must not open them while a leader is removing the member that they belong to.
 func (c *core) repairing(m message) {
 	e, _ := m.(ended)
 	found, ok := c.queryPeers(m)
@@ -192,8 +202,9 @@ func (c *core) repairing(m message) {
 	}
 	o := &c.opening
 	leader := found.Conclusion == autobootstrap.Enroll
-	replaced := found.Replaced && o.mayEnroll // the files' member is gone, so they can never serve again
-	// A silent peer can make a round last longer than the pause between two looks. It must still lead to a request.
+	replaced := found.Replaced && o.mayEnroll // the old member ID is removed, so the files can never serve again
+	// An unresponsive peer can make every round last longer than the pause between two start attempts, so that the next
+	// attempt would always be due. The first round after an attempt must still lead to the request to join.
 	due := c.now >= o.nextAttempt && !(o.justLooked && leader && o.mayEnroll)
 	o.justLooked = false
 	reason := found.Reason
@@ -218,7 +229,8 @@ func (c *core) repairing(m message) {
 	}
 }
 
-// describe returns what probes are told. A repairing member names its damage beside what it waits for.
+// describe returns the text that health probes get while the member waits for reason in state s. In the state
+// Repairing, the text also describes the corruption.
 func (c *core) describe(s State, reason string) string {
 	if s != Repairing || c.opening.damage == nil {
 		return reason

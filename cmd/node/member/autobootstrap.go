@@ -11,47 +11,50 @@ import (
 	"troupe/raftactor"
 )
 
-// questionsMax keeps the questions of peers from filling the lane that a stop uses too.
+// questionsMax limits the questions from peers that are handled at once. Without it, they could fill the mailbox's
+// Normal lane, which the requests to stop use too.
 const questionsMax = 32
 
-// firstQuestions is what a search waits for until its first round has ended.
+// firstQuestions is the reason for waiting that a searching member reports until its first round of questions ends.
 const firstQuestions = "asking the members of --initial-cluster"
 
 var errTooManyQuestions = errors.New("too many questions at once")
 
-// AutoBootstrap is what the actor needs for --initial-cluster-state=auto.
+// AutoBootstrap holds the settings and functions that the actor needs for --initial-cluster-state=auto.
 type AutoBootstrap struct {
 	Self autobootstrap.Identity
 	// AskAll sends a question to all URLs at once, and waits for the replies until the timeout.
 	AskAll func(ctx context.Context, urls []string, q autobootstrap.Question, timeout time.Duration) []autobootstrap.Reply
 
-	// The next fields are for a search. Caller returns the URL of a peer that has just sent a raft request, or "". It must
-	// not wait.
+	// The fields from Caller to Restore are used while the member searches for a cluster.
+	//
+	// Caller returns the URL of a peer that has just sent a raft request to this member, or "". It must not block.
 	Caller func() string
-	// Damaged, unless nil, says that the member is not empty: it has damaged files from that cluster.
+	// Damaged is non-nil if the member is not empty, but has corrupt files. It identifies the cluster of those files.
 	Damaged *autobootstrap.Origin
-	// SettingsError, unless nil, ends the member where it would found an empty cluster.
+	// SettingsError, unless nil, is the error with which the member exits instead of bootstrapping an empty cluster.
 	SettingsError error
-	// HasData reports whether somebody has filled the data directory.
+	// HasData reports whether the data directory has been filled during the search, for example by a manual restore.
 	HasData func() bool
-	// FindBackup looks into the backup URL.
+	// FindBackup reads --backup-url, and describes the backup that it finds there.
 	FindBackup func(context.Context) BackupSearchResult
-	// KeepID makes the ID durable that the member offers to a founder.
+	// KeepID durably stores the member's ID, before the member offers that ID for the bootstrap of a cluster.
 	KeepID func(proto.MemberID) error
-	// KeepSource, unless nil, records before that what the new cluster begins from.
+	// KeepSource, unless nil, is called before KeepID. It records which backup, if any, the new cluster begins from.
 	KeepSource func(autobootstrap.Backup) error
-	// RestoreCluster founds a cluster from this member's backup. It calls confirm last, and fills the data directory only
-	// if that succeeds. It is needed if FindBackup reports a Backup with a Target.
+	// RestoreCluster creates a new cluster from this member's backup. It calls confirm as its last step, and fills the
+	// data directory only if confirm succeeds. RestoreCluster must be set if FindBackup can report a Backup with a Target.
 	RestoreCluster func(ctx context.Context, plan autobootstrap.Plan, source autobootstrap.Backup,
 		confirm func() error) error
-	// Restore, unless nil, takes the place of RestoreCluster. It makes a cluster of this member alone, which the others
-	// then join. Unlike RestoreCluster, it is not safe against volumes that are mounted late.
+	// Restore, unless nil, is called instead of RestoreCluster. It creates a cluster of this member alone, which the other
+	// members then join. Unlike RestoreCluster, it is unsafe if the other members' volumes are mounted late, because those
+	// members could then resume the old cluster beside the restored one.
 	Restore func(context.Context) error
 
-	// The other fields are for a member with data.
+	// The remaining fields are used by a member that has data, to respond to peers and to admit them.
 	Cluster     proto.ClusterID
 	LearnersMax int
-	// ForcedOut are the members that --force-new-cluster has removed on this one.
+	// ForcedOut are the members that a start of this member with --force-new-cluster has removed.
 	ForcedOut []proto.MemberID
 	// Linearize waits until everything that was committed before the call is applied.
 	Linearize func(context.Context) error
@@ -59,17 +62,17 @@ type AutoBootstrap struct {
 	Change func(context.Context, proto.Term, *proto.Membership, raftactor.MemberVerb, proto.Member) error
 }
 
-// BackupSearchResult is what a backup URL holds. The zero value is nothing.
+// BackupSearchResult describes the backup at --backup-url. The zero value means that there is none.
 type BackupSearchResult struct {
-	// Command restores the archive that was found. Failure says why the URL could not be read.
+	// Command is the troupectl command that restores the backup. Failure is the error text if the URL could not be read.
 	Command, Failure string
-	// Backup is what the other members are told.
+	// Backup is the description of the backup that this member sends to the other members.
 	Backup autobootstrap.Backup
-	// Copy says that the archive belongs to other members, whose cluster may go on writing to it.
+	// Copy is true if the backup belongs to another set of members, whose cluster may still be writing to it.
 	Copy bool
 }
 
-// findBackup completes the Backup of FindBackup from the other fields.
+// findBackup calls FindBackup, and completes the result's Backup field from its Failure and Command fields.
 func (f *AutoBootstrap) findBackup(ctx context.Context) BackupSearchResult {
 	a := f.FindBackup(ctx)
 	switch {
@@ -84,21 +87,22 @@ func (f *AutoBootstrap) findBackup(ctx context.Context) BackupSearchResult {
 	return a
 }
 
-// queryTimeout lets a question on a new TLS connection take four round trips of an election timeout.
+// queryTimeout limits a question to a peer. On a new TLS connection, a question takes up to four round trips, and each
+// may last an election timeout.
 func (c *Config) queryTimeout() time.Duration { return 4 * max(time.Second, c.Election) }
 
-// admitTimeout covers a read round, a round of questions and a proposal.
+// admitTimeout limits the admit task, which makes a ReadIndex round, a round of questions and a proposal.
 func (c *Config) admitTimeout() time.Duration { return c.queryTimeout() + 2*c.RequestTimeout }
 
-// AwaitPlan waits for the end of the search.
+// AwaitPlan waits until the search for a cluster has ended, or with an Opener until the start attempts have ended.
 func (c *Client) AwaitPlan(ctx context.Context) (autobootstrap.Plan, error) {
 	return c.ref.Await(ctx, c.plan)
 }
 
-// Configure gives the actor of Open or Search the configuration that it uses from Begin on.
+// Configure sets the configuration that the actor uses from Begin on, in place of the one that Spawn was given.
 func (c *Client) Configure(cfg Config) { c.cfg = &cfg }
 
-// Waiting says what a delayed start waits for.
+// Waiting returns a description of what a delayed start waits for.
 func (c *Client) Waiting() string {
 	if reason := c.waiting.Load(); reason != nil {
 		return *reason
@@ -106,7 +110,7 @@ func (c *Client) Waiting() string {
 	return firstQuestions
 }
 
-// Respond answers a peer's question. It needs Config.AutoBootstrap.
+// Respond returns this member's response to a peer's question. It needs Config.AutoBootstrap.
 func (c *Client) Respond(ctx context.Context, q autobootstrap.Question) (*autobootstrap.Response, error) {
 	defer c.questions.Add(-1)
 	if c.questions.Add(1) > questionsMax {

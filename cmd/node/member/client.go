@@ -14,7 +14,8 @@ import (
 	"troupe/proto"
 )
 
-// mailbox bounds each lane. Control holds one message for each task and each timer.
+// mailbox is the bound of each lane of the actor's mailbox. The Control lane needs room for one message for each task
+// and each timer.
 var mailbox = actors.Bound{Messages: 64, Bytes: 64 << 10}
 
 // Config configures the actor. Serving, Observe, Confirm and the timeouts are required.
@@ -23,28 +24,30 @@ type Config struct {
 	Serving *serving.State
 	// Observe returns the current facts. It must not wait.
 	Observe func() Facts
-	// Confirm returns an index that a quorum has confirmed, or 0 if it can only tell that there is a quorum.
+	// Confirm runs a ReadIndex round, and returns the index that a quorum has confirmed. It returns 0 if it can tell that
+	// there is a quorum, but has no index.
 	Confirm func(context.Context) (proto.Index, error)
-	// PeerApplied reports whether another voter that serves its clients has applied an index; nil means yes.
+	// PeerApplied reports whether another voter that serves its clients has applied an index. If PeerApplied is nil, the
+	// actor assumes that one has.
 	PeerApplied func(context.Context, proto.Index) bool
-	// Tasks are the exported tasks. One that is missing succeeds.
+	// Tasks has the function of each exported Task. A task without a function succeeds at once.
 	Tasks        map[Task]func(context.Context) error
 	PeriodicJobs []PeriodicJob
 	// AutoBootstrap is nil without --initial-cluster-state=auto.
 	AutoBootstrap *AutoBootstrap
-	// Opener is for Open.
+	// Opener, unless nil, makes the actor open the data directory before Begin.
 	Opener Opener
-	// Count is told each finding that is reported, in the actor's turn. Keep then makes it durable, in a job. Both may be
-	// nil.
+	// Count is called with each reported finding, in the actor's turn. Keep is then called in a job, to store the finding
+	// durably. Both may be nil.
 	Count func(proto.Finding)
 	Keep  func(proto.Finding) error
-	// Entered is told each new state, in the actor's turn. It may be nil.
+	// Entered is called with each new state, in the actor's turn. It may be nil.
 	Entered func(State)
-	// Waiting, if set, gets each logged reason why the member does not serve yet. It must not block.
+	// Waiting, if set, is called whenever the actor logs why the member does not serve yet. It must not block.
 	Waiting func(reason string)
 
 	Heartbeat, Election, RequestTimeout time.Duration
-	// HideLearner makes the member unhealthy while it is a learner.
+	// HideLearner makes the member report itself as unhealthy while it is a learner.
 	HideLearner bool
 	// Version is the etcd version that this member implements. If it is empty, PollVersions never runs.
 	Version string
@@ -61,13 +64,13 @@ type Config struct {
 type Clients interface {
 	// GoAway moves clients to other members, and serves them until they have left or ctx ends.
 	GoAway(ctx context.Context)
-	// LongestRoundTrip is that of the most distant client.
+	// LongestRoundTrip returns the round-trip time of the most distant client.
 	LongestRoundTrip() time.Duration
-	// Stop refuses new requests and waits for the running ones. It fails if ctx ends first, and cuts them off then.
+	// Stop rejects new requests and waits for the running ones. If ctx ends first, Stop aborts them and returns an error.
 	Stop(ctx context.Context) error
 }
 
-// Outcome is how a member's life has ended.
+// Outcome describes how a member has stopped.
 type Outcome struct {
 	// Failure is nil after a signal or a removal from the cluster.
 	Failure error
@@ -75,28 +78,30 @@ type Outcome struct {
 	StopBegan time.Time
 }
 
-// Client is the way to the actor. It is safe for concurrent use, and only the methods with a context wait.
+// Client sends messages to the member actor. It is safe for concurrent use. Only the methods that take a context block.
 type Client struct {
 	ref     actors.Ref[message]
 	serving actors.Reply[bool]
 	stopped actors.Reply[Outcome]
 	state   atomic.Uint32
-	// awaited is the index that the monitor follows, or 0.
+	// awaited is the confirmed index that the actor waits for the store to apply, or 0.
 	awaited atomic.Uint64
 
-	// cfg is what Begin gives the actor.
+	// cfg is the configuration that Begin sends to the actor.
 	cfg        *Config
 	plan       actors.Reply[autobootstrap.Plan]
 	delayed    actors.Reply[bool]
 	waiting    atomic.Pointer[string]
 	questions  atomic.Int32
 	admissions *prometheus.CounterVec
-	// backupResponded is set by the job askBackup, and cleared by the next turn.
+	// backupResponded is set by the task askBackup whenever the object store responds. The actor's next turn clears it.
 	backupResponded atomic.Bool
 }
 
-// Spawn starts the actor, which stays in Starting until Begin. With an Opener it first opens the data directory, and
-// needs only Count, Keep, Election, RequestTimeout, Log, Metrics and Waiting. Configure then gives it the rest.
+// Spawn starts the actor. The actor does not go beyond Starting until Begin is called.
+//
+// If config has an Opener, the actor first opens the data directory. For that, config needs only Count, Keep, Election,
+// RequestTimeout, Log, Metrics and Waiting. Call Configure with the complete configuration before Begin.
 func Spawn(sys *actors.System, config Config) (c *Client, err error) {
 	cfg := &config
 	c = &Client{serving: actors.NewReply[bool](), stopped: actors.NewReply[Outcome](), cfg: cfg,
@@ -105,7 +110,7 @@ func Spawn(sys *actors.System, config Config) (c *Client, err error) {
 	if err := c.registerMetrics(cfg.Metrics); err != nil {
 		return nil, err
 	}
-	var start func() error // the first jobs use c.ref
+	var start func() error // the actor starts only once c.ref is set, because its first jobs use c.ref
 	c.ref, start, err = sys.Reserve(actors.Spec[message]{
 		Name:     "member",
 		Policy:   actors.Lanes(actors.Batch[message](mailbox, mailbox), actors.Drop[message](mailbox)),
@@ -147,33 +152,36 @@ func (c *Client) registerMetrics(r prometheus.Registerer) error {
 	return r.Register(c.admissions)
 }
 
-// Begin starts the member's life. Call it once, when its ports are served. clients may be nil.
+// Begin lets the member check its data and join its cluster. Call it once, when the member's ports are served. clients
+// may be nil.
 func (c *Client) Begin(clients Clients) { _ = c.ref.Tell(actors.Control, begin{clients, c.cfg}) }
 
 // Shutdown stops the member cleanly. signal is the reason for the log, and must not be nil.
 func (c *Client) Shutdown(signal error) { _ = c.ref.Tell(actors.Normal, leave{signal: signal}) }
 
-// Fail stops the member because it cannot go on. Only the first reason for a stop counts.
+// Fail stops the member because of err. If the member is told to stop several times, only the first reason counts.
 func (c *Client) Fail(err error) { _ = c.ref.Tell(actors.Normal, leave{cause: err}) }
 
-// FailAtOnce is Fail for a member whose data cannot be trusted. Its clients are sent elsewhere before it hands over.
+// FailAtOnce is like Fail, but for a member whose data cannot be trusted. The member sends its clients elsewhere
+// immediately, before it transfers leadership.
 func (c *Client) FailAtOnce(err error) {
 	_ = c.ref.Tell(actors.Normal, leave{cause: err, atOnce: true})
 }
 
-// Report tells the member of a finding. It stores it, and stops serving if its kind calls for that. cause is the error
-// that it would stop with; nil means the finding's reason.
+// Report tells the actor of a fault in the member's files. The actor stores the finding, and stops serving if the
+// finding's kind requires that. cause is the error with which the member would stop; nil stands for f.Reason.
 func (c *Client) Report(f proto.Finding, cause error) {
 	_ = c.ref.Tell(actors.Control, reported{f, cause})
 }
 
-// Detach says that the member's files are no longer at their path. Call it only after Begin.
+// Detach tells the actor that the member's files are no longer at their path. Call it only after Begin.
 func (c *Client) Detach(err error) { _ = c.ref.Tell(actors.Normal, detach{err}) }
 
-// Changed says that leadership or the membership has changed.
+// Changed wakes the actor after leadership or the membership has changed.
 func (c *Client) Changed() { c.ref.Tick() }
 
-// Applied says that the store has published an index. It wakes the actor only for one that it waits for.
+// Applied is called when the store has published index. It wakes the actor only if the index that the actor waits for
+// has been reached.
 func (c *Client) Applied(index proto.Index) {
 	if awaited := c.awaited.Load(); awaited != 0 && uint64(index) >= awaited && c.awaited.CompareAndSwap(awaited, 0) {
 		c.ref.Tick()
@@ -189,7 +197,8 @@ func (c *Client) AwaitServing(ctx context.Context) bool {
 	return served
 }
 
-// AwaitStopped waits for Stopped. If ctx or the actor ends first, that is the failure.
+// AwaitStopped waits until the member has reached the state Stopped. If ctx ends or the actor stops first, the
+// Outcome's Failure is that error.
 func (c *Client) AwaitStopped(ctx context.Context) Outcome {
 	outcome, err := c.ref.Await(ctx, c.stopped)
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// publishRetryPause follows a refused proposal at start, and publishWarningPause separates the lines about that.
+	// publishRetryPause is the pause before a failed Publish task is repeated. publishWarningPause is the least time
+	// between two warnings about such failures.
 	publishRetryPause   = 50 * time.Millisecond
 	publishWarningPause = 5 * time.Second
 )
@@ -25,13 +26,13 @@ type core struct {
 	now     time.Duration
 	facts   Facts
 	running map[Task]bool
-	// readiness is what has been decided, and published what the shell has been given.
+	// readiness is the core's current decision. published is the last value that a publish effect has given the shell.
 	readiness, published serving.Readiness
 	out                  []effect
 
-	// leaderless counts the ticks of the start that have passed without a leader.
+	// leaderless counts the consecutive ticks for which the starting member has known no leader.
 	leaderless int
-	// publishTerm is the term of the leader that the running Publish relies on, or 0.
+	// publishTerm is the term of the leader to which the running Publish task has sent its proposal, or 0.
 	publishTerm proto.Term
 	warnedAt    time.Duration
 	polled      versionPoll
@@ -42,11 +43,11 @@ type core struct {
 	search      search
 	status      status
 	admission   admission
-	// unkept are the findings that are not stored yet, at most one of each kind.
+	// unkept are the findings that have not been stored on disk yet, at most one of each kind.
 	unkept []proto.Finding
 }
 
-// handle takes a message and returns its effects, which are valid until the next one.
+// handle processes a message and returns its effects. The returned slice is valid only until the next call.
 func (c *core) handle(now time.Duration, m message) []effect {
 	c.now, c.out = now, c.out[:0]
 	switch m := m.(type) {
@@ -115,12 +116,12 @@ func (c *core) starting(m message) {
 		if c.begun {
 			c.leave(m)
 		} else if c.stop.leave == (leave{}) {
-			c.stop.leave = m // the clients that it must drain are not known yet
+			c.stop.leave = m // wait for begin, which brings the clients that the stop must drain
 		}
 		return
 	case ended:
 		if m.task == CheckData && c.succeeded(m) {
-			c.warnedAt = c.now // an election or a snapshot may cost a healthy start its first attempt
+			c.warnedAt = c.now // delay the first warning: an election or a snapshot may fail a healthy Publish
 			c.enter(Joining)
 			c.beginPublish()
 		}
@@ -179,8 +180,9 @@ func (c *core) beginServing() {
 	c.armLeaderJobs()
 }
 
-// awaitsVote reports whether the member has joined by itself and does not vote yet. Clients list it already, and those
-// that check no health would lose watches and leases on a learner, so their connections are held.
+// awaitsVote reports whether the member runs with --initial-cluster-state=auto, and has yet to be promoted to a voter.
+// Clients already have such a member among their endpoints. A client without health checks would lose its watches and
+// leases on a learner, so the member holds client connections until its promotion.
 func (c *core) awaitsVote() bool {
 	f := c.cfg.AutoBootstrap
 	if f == nil || f.Self.StaysLearner {
@@ -205,7 +207,7 @@ func (c *core) degraded(m message) {
 	}
 }
 
-// work is what a ready member does. It reports whether the member stays.
+// work handles a message in the states Serving and Degraded. It returns false if the message has begun the stop.
 func (c *core) work(m message) bool {
 	if m, ok := m.(leave); ok {
 		c.leave(m)
@@ -217,7 +219,7 @@ func (c *core) work(m message) bool {
 	return true
 }
 
-// succeeded reports whether a task of the start has succeeded, and begins the stop if not.
+// succeeded reports whether a task of the start has succeeded. If the task has failed, succeeded begins the stop.
 func (c *core) succeeded(m ended) bool {
 	if m.err != nil {
 		c.leave(leave{cause: m.err})
@@ -231,8 +233,8 @@ func (c *core) beginPublish() {
 	c.followPublish()
 }
 
-// followPublish ends an attempt with its term. A forwarded proposal is lost if the leader goes, and would otherwise
-// wait for the request timeout.
+// followPublish cancels the running Publish task when a leader of another term is known. A forwarded proposal is lost
+// when the leader changes, and the task would otherwise wait for the whole request timeout.
 func (c *core) followPublish() {
 	raft := c.facts.Raft
 	if !c.running[Publish] || raft.Leader == 0 {
@@ -244,7 +246,8 @@ func (c *core) followPublish() {
 	c.publishTerm = raft.Term
 }
 
-// endPublish goes on after a success, and repeats an attempt unless it failed for a reason that time does not change.
+// endPublish handles the result of the Publish task. After a success, the start goes on with SettleVersion. An error
+// that a retry cannot fix stops the member. After any other error, the task is repeated.
 func (c *core) endPublish(err error) {
 	switch {
 	case err == nil:
@@ -262,9 +265,12 @@ func (c *core) endPublish(err error) {
 	}
 }
 
-// awaitLeader counts the ticks of a start. A member that finds no leader may never become ready, so it releases the
-// held connections: the health service and Introspect must be able to say so. If it has data, it then serves local
-// calls. It does not earlier, because that data may be older than what it served before the restart.
+// awaitLeader counts the ticks for which a starting member has known no leader. Such a member may never become ready,
+// and the health service and Introspect must be able to report that. So after serving.QuorumLostTicks, the member
+// releases the client connections that it has been holding.
+//
+// If Facts.MayServeAlone is set, the member then also serves the calls that need only its local data. It does not serve
+// them any earlier, because that data may be older than what the member served before its restart.
 func (c *core) awaitLeader(m message) {
 	if !isTick(m) {
 		return

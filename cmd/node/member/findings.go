@@ -9,13 +9,14 @@ import (
 )
 
 const (
-	// keepPause separates two attempts to store a finding.
+	// keepPause is the pause after a failed attempt to store a finding.
 	keepPause = 5 * time.Second
 	// keepWaitMax is how long a stop waits for a finding to be stored.
 	keepWaitMax = 5 * time.Second
 )
 
-// onFinding counts and stores a finding of a running member, and then decides what follows from it.
+// onFinding counts and stores a fault that a running member has found in its files. The finding's kind then decides
+// whether the member goes on, only votes, or stops.
 func (c *core) onFinding(m reported) {
 	c.emit(count{m.Finding})
 	c.unkept = append(slices.DeleteFunc(c.unkept, func(f proto.Finding) bool { return f.Kind == m.Kind }), m.Finding)
@@ -32,7 +33,7 @@ func (c *core) onFinding(m reported) {
 	case proto.RolledBack, proto.BehindBackup, proto.Removed:
 		c.dispatch(leave{cause: cause})
 	case proto.DiskCopyDamaged, proto.SegmentDamaged, proto.ChecksumsMissing:
-		// The member has all that it needs, and goes on.
+		// These faults affect no data that the member needs, so it keeps serving.
 	}
 }
 
@@ -43,7 +44,8 @@ func (c *core) keepNext() {
 	}
 }
 
-// keepFindings handles the messages about findings, in any state. It reports whether the message was one of those.
+// keepFindings handles the messages about reporting and storing findings, in any state. It returns false for any other
+// message.
 func (c *core) keepFindings(m message) bool {
 	switch m := m.(type) {
 	case reported:
@@ -81,7 +83,8 @@ func (c *core) endKeep(m ended) {
 	}
 }
 
-// finishStop enters Stopped, after one more attempt to store what was found. The next start may not find it again.
+// finishStop enters Stopped. If a finding has not been stored yet, it first makes one more attempt and waits for up to
+// keepWaitMax, because the next start may not detect the fault again.
 func (c *core) finishStop() {
 	c.keepNext()
 	if !c.running[keep] {

@@ -9,44 +9,58 @@ import (
 	"troupe/raftactor"
 )
 
-// The monitor counts ticks, not elapsed time, so that a pause of this process does not look like a partition.
+// The monitor checks that a ready member is in contact with a quorum, and keeps up with it. It counts ticks, not
+// elapsed time, so that a pause of this process does not look like a network partition.
 //
-// A member is behind when it has not applied an index that a quorum has confirmed, and either has no space to do so or
-// has had the request timeout for it while another voter has applied it. Clients are better off elsewhere then. If all
-// disks are full, nothing is committed that a majority lacks, and that majority keeps serving. If all members lag, the
-// one that is furthest does.
+// A member that is behind sends its clients to other members. It is behind if it has not applied an index that a quorum
+// has confirmed, and one of these is true:
+//
+//   - The member's disk has no space for applying the index.
+//   - The request timeout has passed, and another voter has applied the index.
+//
+// Neither rule makes all members send their clients away. If all disks are full, only entries that a majority has
+// stored are committed, and that majority keeps serving. If all members are slow, the member that has applied the most
+// keeps serving.
 
 const (
-	// noSpaceTicks is how long a member without space may lack a confirmed index. It covers the way of the entries.
+	// noSpaceTicks is how long a member with a full disk may lack a confirmed index before it is behind. It allows for the
+	// time that the entries need to arrive.
 	noSpaceTicks = 2
-	// slowQuorumTicks replace serving.QuorumLostTicks while raft has a leader. A round needs four messages to arrive, and
-	// on a lossy or crowded link takes seconds while heartbeats still come. A client of a member that cannot answer its
-	// leader is still sent away in time to renew a lease of 10 s.
+	// slowQuorumTicks is the number of ticks without a confirmation after which the quorum is lost, while raft knows a
+	// leader. Without a leader, the shorter serving.QuorumLostTicks applies.
+	//
+	// A ReadIndex round needs four messages, and can take seconds on a lossy or congested link while heartbeats still
+	// arrive. The limit is short enough for a member that cannot reach its leader to send a client away in time to renew a
+	// lease of 10 s.
 	slowQuorumTicks = 20
-	// leaderLostTicks without a leader end the streams that require one. They are the most that etcd waits.
+	// leaderLostTicks is the number of ticks without a leader after which the streams that require a leader end. It is the
+	// longest that etcd waits.
 	leaderLostTicks = 3 * serving.TicksPerElection
-	// leaderLostTimeouts without a confirmation do the same while raft has a leader, in request timeouts.
+	// leaderLostTimeouts is the number of request timeouts without a confirmation after which the streams that require a
+	// leader end, even though raft still knows a leader.
 	leaderLostTimeouts = 2
 )
 
-// contact is how long the quorum has been silent.
+// contact tracks how long the member has gone without a confirmation, which is a successful ReadIndex round.
 type contact struct {
-	// term is that of the last confirmation, or of the last election that has ended.
+	// term is the raft term of the last confirmation, or of the last election that has ended.
 	term proto.Term
-	// unconfirmed counts the ticks since the last confirmation, except those that were excused by an election.
+	// unconfirmed counts the ticks since the last confirmation. Ticks that countSilence attributes to an election are
+	// counted in duringElection instead.
 	unconfirmed, duringElection int
-	// leaderless counts the unconfirmed ticks since raft last had a leader.
+	// leaderless counts those ticks in unconfirmed that have passed since raft last knew a leader.
 	leaderless int
 }
 
-// lag follows one confirmed index until it is applied.
+// lag tracks one index that a quorum has confirmed, until this member has applied it.
 type lag struct {
-	// index is 0 while none is followed.
+	// index is 0 while no index is tracked.
 	index proto.Index
 	ticks int
-	// peerApplied says that another voter has applied it.
+	// peerApplied is true if another voter is known to have applied index.
 	peerApplied bool
-	// late says that this index has put the member behind. Only a later one can show that it has recovered.
+	// late is true if the member has been declared behind because of index. The member recovers only when it applies a
+	// later index in time.
 	late bool
 }
 
@@ -87,8 +101,9 @@ func (c *core) askQuorum() {
 	}
 }
 
-// leaderKnown admits calls again as soon as a lost leader is back, as etcd does. The member stays degraded until it has
-// applied a confirmed index, and does not wait for a tick to ask for one.
+// leaderKnown is called in each turn in which raft knows a leader. If the quorum was lost for lack of a leader, the
+// member admits calls again at once, as etcd does. It stays degraded until it has applied a confirmed index, so
+// leaderKnown asks for such an index without waiting for the next tick.
 func (c *core) leaderKnown() {
 	if c.contact.leaderless > 0 && c.readiness.QuorumLost && c.facts.Raft.DiskStalledTicks == 0 {
 		c.contact.unconfirmed, c.lag = 0, lag{}
@@ -105,10 +120,11 @@ func (c *core) regainQuorum(catchingUp bool) {
 	c.emit(note{kind: noteQuorumRegained})
 }
 
-// confirmed takes the end of a read round. A member that was cut off stays degraded until it has applied that index.
+// confirmed handles the result of a ReadIndex round. A member that had lost the quorum regains it, but stays degraded
+// until it has applied the confirmed index.
 func (c *core) confirmed(e ended) {
 	raft, index, ok := c.facts.Raft, e.index, e.err == nil
-	if errors.Is(e.err, raftactor.ErrTooManyRequests) { // overload says nothing about the quorum
+	if errors.Is(e.err, raftactor.ErrTooManyRequests) { // an overloaded member may still have a quorum
 		index, ok = raft.Commit, raft.Leader != 0
 	}
 	c.lag.peerApplied = c.lag.peerApplied || e.peerApplied != 0 && e.peerApplied == c.lag.index
@@ -126,9 +142,13 @@ func (c *core) confirmed(e ended) {
 	}
 }
 
-// countSilence runs at each tick. On slow disks an election takes several syncs: the votes, and then the new leader's
-// first entry, before which it confirms nothing. That time does not count, up to the request timeout. Once this member
-// has applied that entry, the silence before the election is excused too, within the same limit.
+// countSilence runs at each tick. It counts the ticks without a successful ReadIndex round, and declares the quorum
+// lost when there are too many.
+//
+// An election must not look like a lost quorum. On slow disks it takes several syncs: first the votes, and then the new
+// leader's first entry, before which the leader confirms no read. So these ticks are not counted, up to the request
+// timeout in total. Once this member has applied the new leader's first entry, the ticks before the election are
+// deducted too, within the same limit.
 func (c *core) countSilence() {
 	raft, silence, ticksMax := c.facts.Raft, &c.contact, slowQuorumTicks
 	if raft.TermApplied && raft.Term > silence.term {
@@ -148,7 +168,7 @@ func (c *core) countSilence() {
 	if c.readiness.QuorumLost {
 		c.readiness.LeaderLost = silence.leaderless >= leaderLostTicks ||
 			silence.unconfirmed >= leaderLostTimeouts*c.requestTicks()
-		c.publish() // first, so that clients that check health reconnect elsewhere
+		c.publish() // before shed, so that clients with health checks reconnect to another member
 		c.emit(shed{})
 	}
 	if (c.facts.SyncingVote || raft.Leader != 0 && raft.Term > silence.term) && silence.duringElection < c.requestTicks() {
@@ -161,7 +181,8 @@ func (c *core) countSilence() {
 	}
 }
 
-// overdue returns the followed index if it is overdue at the next tick and no other voter is known to have applied it.
+// overdue returns the index about which the task confirm should ask the other voters, or 0. That is lag.index, if it
+// will have been unapplied for the request timeout at the next tick, and no other voter is known to have applied it.
 func (c *core) overdue() proto.Index {
 	if c.lag.peerApplied || c.lag.ticks+1 < c.requestTicks() {
 		return 0
@@ -169,7 +190,7 @@ func (c *core) overdue() proto.Index {
 	return c.lag.index
 }
 
-// checkLag decides whether the member is behind.
+// checkLag decides whether the member has fallen behind the cluster, or has caught up again.
 func (c *core) checkLag() {
 	l, f := &c.lag, &c.facts
 	switch {

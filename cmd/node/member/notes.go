@@ -90,7 +90,7 @@ func (a *actor) log(n note) {
 	}
 }
 
-// logWaiting says what a delayed start waits for.
+// logWaiting logs what a delayed start waits for, and passes it on to Config.Waiting.
 func (a *actor) logWaiting(reason string) {
 	state, text := a.core.state, "this member has no data yet"
 	level := zerolog.InfoLevel
@@ -109,7 +109,7 @@ func (a *actor) logWaiting(reason string) {
 	a.reportWaiting(text + ": " + reason)
 }
 
-// The actions of troupe_member_admissions_total.
+// These are the values of the label "action" of the metric troupe_member_admissions_total.
 const (
 	actionRemoved    = "remove-predecessor"
 	actionAdded      = "add-learner"

@@ -9,26 +9,29 @@ import (
 )
 
 const (
-	// versionPollPause separates two polls of a leader while the term and the membership stay the same. While the cluster
-	// has no version, every member polls with firstVersionPollPause, so that the first leader has the answers at once.
+	// versionPollPause is the pause between two polls in which a leader asks its peers for their versions. A change of the
+	// term or the membership starts a poll at once.
+	//
+	// While the cluster has no version yet, every member polls, with firstVersionPollPause. The first leader then already
+	// has the versions when it is elected.
 	versionPollPause      = time.Second
 	firstVersionPollPause = 50 * time.Millisecond
 )
 
 // PeriodicJob is a job that repeats. Its context ends when the member begins to stop; the stop does not wait for it.
 type PeriodicJob struct {
-	// Name, which is unique, and StuckAfter are as in actors.Job.
+	// Name and StuckAfter have the same meaning as in actors.Job. Name must be unique.
 	Name       string
 	StuckAfter time.Duration
 	// Every is the pause between two runs.
 	Every time.Duration
-	// Always runs it from the member's start on. Otherwise it runs only while the member is ready and leads, each time
-	// after a pause.
+	// Always makes the job run on every member, from Client.Begin on. Without Always, the job runs only while the member
+	// is ready and is the leader, and a pause also precedes its first run.
 	Always bool
 	Run    func(context.Context)
 }
 
-// versionPoll is the state in which the last poll began.
+// versionPoll is the leader term and the membership at the time when the last poll of the peers' versions began.
 type versionPoll struct {
 	term    proto.Term
 	members *proto.Membership
@@ -71,7 +74,7 @@ func (c *core) runPeriodicJobs(m message) {
 	}
 }
 
-// pollVersions asks the peers for their versions while an answer could change the cluster version.
+// pollVersions asks the peers for their versions, for as long as a response could change the cluster version.
 func (c *core) pollVersions(m message) {
 	if d, ok := m.(due); ok && d.task == PollVersions {
 		c.polled = versionPoll{}
@@ -94,8 +97,8 @@ func (c *core) pollVersions(m message) {
 	}
 }
 
-// versionIsFinal reports whether no answer could change the cluster version: it never exceeds this member's own, and
-// only a downgrade lowers it.
+// versionIsFinal reports whether no peer's version could change the cluster version. That is so if the cluster version
+// equals this member's own, which it never exceeds, and no downgrade is under way that would lower it.
 func (c *core) versionIsFinal() bool {
 	m := c.facts.Members
 	return c.cfg.Version == "" || m.DowngradeTarget == "" &&

@@ -14,42 +14,49 @@ type State uint8
 
 // The states. DESIGN.md shows the transitions.
 const (
-	// Starting checks the local data.
+	// Starting means that the member opens and checks its local data.
 	Starting State = iota
-	// Joining publishes the member's name and URLs through the log and settles the cluster version.
+	// Joining means that the member proposes an entry with its name and URLs, and waits for a cluster version.
 	Joining
-	// Serving serves clients.
+	// Serving means that the member serves clients.
 	Serving
-	// Degraded has lost contact with the quorum or cannot keep up, and sends clients elsewhere.
+	// Degraded means that the member has lost contact with the quorum or cannot keep up, and sends clients elsewhere.
 	Degraded
-	// HandingOver gives up leadership.
+	// HandingOver means that the member has begun to stop, and transfers leadership if it leads.
 	HandingOver
-	// Draining lets the clients leave.
+	// Draining means that the stopping member lets its clients leave.
 	Draining
-	// Stopped has no clients left. The other actors may stop now.
+	// Stopped means that the member has no clients left, so the other actors may stop.
 	Stopped
 
-	// Searching has no data, and asks the listed members whether they know of a cluster. It comes before Starting, as do
-	// the next two.
+	// Searching means that the member has no data, and asks the members of --initial-cluster whether they know a cluster.
+	// Searching, Bootstrapping and Enrolling come before the data is opened in Starting.
 	Searching
-	// Bootstrapping has found all of them empty, and asks once more before it founds or restores the cluster.
+	// Bootstrapping means that the member has found all listed members empty. It asks them once more, and then bootstraps
+	// or restores the cluster.
 	Bootstrapping
-	// Enrolling asks a leader to admit this member.
+	// Enrolling means that the member asks a leader to add it to the cluster.
 	Enrolling
-	// Learning comes after Joining. It keeps clients away until the member votes.
+	// Learning means that the member has joined as a learner, and keeps clients away until it is promoted. Learning comes
+	// after Joining.
 	Learning
-	// Detached has left raft because its files are no longer at their path. It serves only local calls, such as Snapshot.
+	// Detached means that the member has left raft, because its files are no longer at their path. It serves only calls
+	// that need no other member, such as Snapshot.
 	Detached
 
-	// Waiting could not tell the condition of its files, and looks again. It comes before Starting, as do the next two.
+	// Waiting means that the member could not tell whether its files may be served, and will make another start attempt.
+	// Waiting, Withheld and Repairing come before the data is opened in Starting.
 	Waiting
-	// Withheld has sound files that must not be served: they are another member's, or the archive has newer data.
+	// Withheld means that the member's files are intact, but must not be served. Either they belong to another member, or
+	// the continuous backup shows that they are outdated.
 	Withheld
-	// Repairing has damaged files, and waits until its cluster has admitted it under a new ID.
+	// Repairing means that the member's files are corrupt, and it waits until its cluster has admitted it under a new ID.
 	Repairing
-	// Damaged has lost its database while running. It only votes and appends, until the others can do without it.
+	// Damaged means that the running member's database has become corrupt or unreadable. The member only votes and appends
+	// entries, until the other members can do without it.
 	Damaged
-	// Postponed has no data, and waits until it may found its cluster without auto. It comes before Starting.
+	// Postponed means that the member has no data, and must not bootstrap the cluster of its flags yet. It does not occur
+	// with --initial-cluster-state=auto, and comes before the data is opened in Starting.
 	Postponed
 )
 
@@ -64,55 +71,58 @@ func (s State) searches() bool {
 	return s == Searching || s == Bootstrapping || s == Enrolling || s == Repairing
 }
 
-// delayed reports whether the member's files are not open, and it waits for something.
+// delayed reports whether the start is held up: the member's files are not open, and the member waits for something.
 func (s State) delayed() bool { return s.searches() || s == Waiting || s == Withheld || s == Postponed }
 
-// stops reports whether the stop has begun.
+// stops reports whether the member has begun to stop.
 func (s State) stops() bool { return s == HandingOver || s == Draining || s == Stopped }
 
 // Task is work that may wait, and runs as a job. At most one of each kind runs at a time.
 type Task uint8
 
-// The tasks. An error of the first four ends the member, except that Publish is repeated unless its request is invalid.
+// The tasks. An error from CheckData, SettleVersion or Prepare stops the member. A failed Publish is repeated, unless
+// endPublish finds that a retry cannot help.
 const (
 	// CheckData checks the data of a restarted member.
 	CheckData Task = iota
-	// Publish makes one attempt to apply the member's name and client URLs. No read can be answered from the state before
-	// a restart once such an entry is applied.
+	// Publish makes one attempt to commit and apply an entry with the member's name and client URLs. A member that has
+	// applied this entry has also applied every write from before its start, so it cannot serve older data.
 	Publish
 	// SettleVersion waits until the cluster has a version.
 	SettleVersion
-	// Prepare is the last work before clients are served.
+	// Prepare does the last work before clients are served.
 	Prepare
 	// PollVersions asks the peers which etcd version they implement.
 	PollVersions
 	// HandOver transfers leadership.
 	HandOver
-	// Withdraw hands leadership over, and stops what a Detached or Damaged member must not run. CheckReplaceable then
-	// repeats, until its error says that the member may stop.
+	// Withdraw gives up leadership, and stops the actors that a Detached or Damaged member must not run. After that,
+	// CheckReplaceable runs repeatedly. It returns an error once the member may stop.
 	Withdraw
 	CheckReplaceable
-	// goAway and closeClients are the methods of Clients.
+	// goAway calls Clients.GoAway, and closeClients calls Clients.Stop.
 	goAway
 	closeClients
-	// confirm makes one read round. Knowing a leader proves too little: a learner never forgets its leader, nor does a
-	// follower that hears it but cannot answer.
+	// confirm runs one ReadIndex round, to check that the member is in contact with a quorum. Knowing a leader does not
+	// prove that. A learner never forgets its leader, and neither does a follower that receives the leader's heartbeats
+	// while its own messages are lost.
 	confirm
-	// tryOpen and askBackup are the methods of Opener. keep is Config.Keep.
+	// tryOpen and askBackup call the methods of Opener. keep calls Config.Keep, which stores a finding.
 	tryOpen
 	askBackup
 	keep
-	// query asks the listed members, and enroll a leader. findBackup looks into the backup URL. accept keeps the
-	// member's ID and the source of the new cluster.
+	// query asks the members of --initial-cluster for their state. enroll asks a leader to admit this member. findBackup
+	// reads the backup at --backup-url. accept durably stores the member's ID, and which backup, if any, the new cluster
+	// begins from.
 	query
 	enroll
 	findBackup
 	accept
-	// restore is AutoBootstrap.RestoreCluster.
+	// restore calls AutoBootstrap.RestoreCluster.
 	restore
-	// admit makes one change for a candidate.
+	// admit runs on a leader, and makes one membership change for a member that asks to join.
 	admit
-	// firstPeriodicJob is the first of Config.PeriodicJobs; the others follow.
+	// firstPeriodicJob is the task of Config.PeriodicJobs[0]. Job i has the task firstPeriodicJob+i.
 	firstPeriodicJob
 )
 
@@ -122,24 +132,25 @@ var jobNames = [firstPeriodicJob]string{"check data", "publish", "settle version
 	"ask the archive", "store a finding", "ask peers", "ask leader", "look for a backup", "keep the ID", "restore",
 	"admit a member"}
 
-// Facts are what raft and the store have published.
+// Facts are the state that raft and the store have published. The actor reads them at the start of each turn.
 type Facts struct {
 	Raft *proto.RaftStatus
-	// Members and Applied are the store's. Members is nil until the first configuration is known.
+	// Members and Applied come from the store. Members is nil until the first membership is known.
 	Members *proto.Membership
 	Applied proto.Index
-	// SyncingVote says that an election waits for this member's disk.
+	// SyncingVote is true while an election waits for this member's disk.
 	SyncingVote bool
-	// DatabaseBlocked says that so much waits for the database's full disk that apply may have stopped.
+	// DatabaseBlocked is true if the database's disk is full, and so much data waits to be written that the store may have
+	// stopped applying entries.
 	DatabaseBlocked bool
-	// MayServeAlone says that the data may be served without a quorum, once it is checked.
+	// MayServeAlone is true if the member may serve stale reads without a quorum, once its data has been checked.
 	MayServeAlone bool
 
-	// caller is AutoBootstrap.Caller, the only fact of a member without data.
+	// caller is the result of AutoBootstrap.Caller. It is the only field that is set while the member searches.
 	caller string
 }
 
-// timer names a timer of the core. Arming it again replaces it.
+// timer identifies a timer of the core. Arming a timer that is already armed replaces the earlier deadline.
 type timer struct {
 	kind timerKind
 	task Task
@@ -158,47 +169,52 @@ const (
 type message interface{ isMessage() }
 
 type (
-	// observed begins each turn.
+	// observed gives the core the current Facts. It is the first message of each turn.
 	observed struct{ Facts }
-	// begin says that the ports are served. The core does nothing before it.
+	// begin is sent by Client.Begin once the member's ports are served. Until then, the core only opens the files or
+	// searches for a cluster.
 	begin struct {
 		clients Clients
 		cfg     *Config
 	}
-	// leave asks for the stop, because of a failure or a signal.
+	// leave asks the member to stop, because of a failure (cause) or a signal.
 	leave struct {
 		cause, signal error
-		// atOnce says that the member must not serve until its clients have left.
+		// atOnce makes the member stop serving immediately, instead of serving its clients until they have left.
 		atOnce bool
 	}
-	// detach says that the member's files are no longer at their path.
+	// detach is sent by Client.Detach when the member's files are no longer at their path.
 	detach struct{ cause error }
-	// reported is a finding of a running member. cause, unless nil, is the error that the member would stop with.
+	// reported is sent by Client.Report when a running member finds a fault in its files. If the finding stops the member,
+	// cause is the error to stop with. A nil cause stands for the finding's Reason.
 	reported struct {
 		proto.Finding
 		cause error
 	}
-	// archiveAnswered says that the object store has answered askBackup since the last turn.
+	// archiveAnswered means that the backup's object store has responded to the task askBackup since the last turn.
 	archiveAnswered struct{}
 	due             struct{ timer }
-	// ended is the end of a task.
+	// ended is sent when the job of a task has returned.
 	ended struct {
 		task Task
 		err  error
-		// confirm sets index, and peerApplied if another voter has applied run.overdue.
+		// The task confirm sets index to the confirmed index. It sets peerApplied to run.overdue if another voter has applied
+		// that index.
 		index, peerApplied proto.Index
-		// query and enroll set replies. Every task of the search sets filled if the data directory is no longer empty.
+		// The tasks query and enroll set replies. Every task of the search sets filled if the data directory is no longer
+		// empty.
 		replies []autobootstrap.Reply
 		filled  bool
-		// findBackup sets archive.
+		// The task findBackup sets backup.
 		backup BackupSearchResult
-		// admit sets the change that it has made.
+		// The task admit sets change to the membership change that it has made.
 		change autobootstrap.Change
-		// look sets decision, and keep the finding that it was given.
+		// The task tryOpen sets decision. The task keep sets finding to the finding that it was given to store.
 		decision Decision
 		finding  proto.Finding
 	}
-	// asked is a peer's question. It may be dropped, and is answered once otherwise.
+	// asked carries a peer's question, and is sent by Client.Respond. A full mailbox may drop the message. Otherwise it
+	// gets exactly one reply.
 	asked struct {
 		autobootstrap.Question
 		reply actors.Reply[*autobootstrap.Response]
@@ -222,22 +238,22 @@ type effect interface{ isEffect() }
 
 type (
 	entered struct{ State }
-	// run starts a task, whose context ends after limit unless that is 0.
+	// run starts a task. The task's context ends after limit, unless limit is 0.
 	run struct {
 		task  Task
 		limit time.Duration
-		// brief ends goAway after briefWait.
+		// brief makes the task goAway end after briefWait.
 		brief bool
-		// overdue is the index that confirm first asks the other voters about, or 0.
+		// overdue, unless 0, makes the task confirm first ask whether another voter has applied this index.
 		overdue proto.Index
-		// question is what query and enroll send to urls. accept, restore and admit use its sender.
+		// question is sent to urls by the tasks query and enroll. The tasks accept, restore and admit use question.From.
 		question autobootstrap.Question
 		urls     []string
-		// found is what accept and restore act on.
+		// found is the result of the round of questions that the tasks accept and restore act on.
 		found *autobootstrap.Finding
-		// autoBootstrap is what the tasks of the search use.
+		// autoBootstrap provides the functions that the tasks of the search call.
 		autoBootstrap *AutoBootstrap
-		// learnt is for look, and finding for keep.
+		// learnt is the argument of the task tryOpen, and finding is the argument of the task keep.
 		learnt  Learnt
 		finding proto.Finding
 	}
@@ -251,28 +267,30 @@ type (
 		after time.Duration
 	}
 	publish struct{ serving.Readiness }
-	// shed ends the streams that do not outlast the published loss of the quorum or the leader.
+	// shed calls serving.State.Shed, which ends the client streams that need the quorum or the leader that was lost.
 	shed struct{}
-	// note is a log line.
+	// note writes a log line.
 	note struct {
 		kind noteKind
 		err  error
 	}
-	// count is Config.Count.
+	// count calls Config.Count.
 	count struct{ proto.Finding }
-	// respond without an answer says that the member does not serve its data.
+	// respond replies to a peer's question. A nil reply is sent as errNotServing.
 	respond struct {
 		to    actors.Reply[*autobootstrap.Response]
 		reply *autobootstrap.Response
 	}
-	// explain publishes what a delayed start waits for.
+	// explain sets the result of Client.Waiting, which describes what a delayed start waits for.
 	explain struct{ reason string }
-	// planned ends the search of Search, or the looks of Open.
+	// planned ends the start attempts or the search for a cluster. It delivers the result of Client.AwaitPlan and
+	// Client.AwaitOpened.
 	planned struct {
 		plan autobootstrap.Plan
 		err  error
 	}
-	// admitted logs and counts a change for a candidate, or its refusal.
+	// admitted logs and counts a membership change that a leader has made for a member that asks to join. If err is set,
+	// it logs and counts the refusal instead.
 	admitted struct {
 		name   string
 		change autobootstrap.Change

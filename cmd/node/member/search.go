@@ -12,37 +12,44 @@ import (
 )
 
 const (
-	// queryPause separates two rounds of questions.
+	// queryPause is the pause between two rounds of questions to the peers.
 	queryPause = 250 * time.Millisecond
-	// confirmPause precedes the founder's second round. Members that it does not list have that long to call.
+	// confirmPause is the pause before the second round of questions, which confirms a bootstrap. If a running member is
+	// missing from --initial-cluster, it has this long to send a raft request, which prevents the bootstrap.
 	confirmPause = time.Second
-	// backupPause separates two looks at the backup while the members cannot decide what to begin from.
+	// backupPause is the pause between two reads of the backup, while the members cannot decide which backup, if any, the
+	// new cluster begins from.
 	backupPause = 10 * time.Second
-	// waitingPause separates the lines of a start that keeps waiting, and changePause those of changing reasons.
+	// waitingPause is the time between two log lines of a start that keeps waiting for the same reason. changePause is the
+	// least time between two log lines if the reason changes.
 	waitingPause = time.Minute
 	changePause  = 2 * time.Second
 )
 
-// search is the state of a member without data. Package autobootstrap has the rules and their reasons.
+// search is the state of a member that has no usable data, and searches for a cluster. Package autobootstrap has the
+// rules of the search and their reasons.
 type search struct {
 	autoBootstrap *AutoBootstrap
 	self          autobootstrap.Identity
-	// caller is the URL of a member of some cluster that has just called, or "".
+	// caller is the peer URL of a member of any cluster that has just sent a raft request to this member, or "".
 	caller string
-	// backup is what the backup URL held at backupAt. It is nil unless every round since has found all members empty.
+	// backup describes what was found at --backup-url at the time backupAt. It is reset to nil by any round of questions
+	// that does not find all members empty.
 	backup   *BackupSearchResult
 	backupAt time.Duration
-	// accepted is the source of the new cluster for which self.ID is on disk, or nil.
+	// accepted is the source of the new cluster that this member has agreed to, by storing self.ID on disk. The source is
+	// a backup, or the zero Backup for an empty cluster. accepted is nil until the member has agreed.
 	accepted *autobootstrap.Backup
-	// staleRound discards the round that is under way.
+	// staleRound is true if the replies of the running round of questions must be discarded. Another member has meanwhile
+	// asked to confirm a bootstrap, so the replies may describe a cluster that is gone.
 	staleRound bool
-	// proposed are the IDs that the second round must confirm.
+	// proposed are the member IDs from the first round of questions. The second round must return the same IDs.
 	proposed []proto.MemberID
 }
 
-// status is what a delayed start has told its operator.
+// status records what a delayed start has reported to the operator.
 type status struct {
-	// reason is what the member waits for, and logged the last one that it logged, at loggedAt.
+	// reason describes what the member waits for. logged is the last reason that was logged, and loggedAt is when.
 	reason, logged string
 	loggedAt       time.Duration
 }
@@ -114,7 +121,8 @@ func (c *core) enrolling(m message) {
 	}
 }
 
-// queryPeers is what the states of the search share. It returns the finding of a round that has just ended.
+// queryPeers handles the messages that all searching states have in common. If m ends a round of questions whose result
+// the caller must act on, queryPeers returns that result and true.
 func (c *core) queryPeers(m message) (found autobootstrap.Finding, ok bool) {
 	s := &c.search
 	switch m := m.(type) {
@@ -150,13 +158,14 @@ func (c *core) endRound(m ended) (found autobootstrap.Finding, ok bool) {
 	return found, false
 }
 
-// assess returns the finding of a round, unless the member has something to do before it can act on one.
+// assess evaluates the replies to a round of questions. It returns false if the member must first read the backup or
+// store its ID, and has started the task for that.
 func (c *core) assess(replies []autobootstrap.Reply) (found autobootstrap.Finding, ok bool) {
 	s := &c.search
 	if origin := s.autoBootstrap.Damaged; origin != nil {
 		return autobootstrap.AssessDamaged(&s.self, origin, replies), true
 	}
-	for _, url := range s.self.PeerURLs() { // which it may not reach
+	for _, url := range s.self.PeerURLs() { // reply for this member, which may be unable to reach its own URLs
 		replies = append(replies, autobootstrap.Reply{URL: url, Response: c.emptyResponse()})
 	}
 	found = autobootstrap.Assess(&s.self, replies)
@@ -168,7 +177,8 @@ func (c *core) assess(replies []autobootstrap.Reply) (found autobootstrap.Findin
 		c.runOn(findBackup, found)
 		return found, false
 	case found.Source != nil && (s.accepted == nil || *s.accepted != *found.Source):
-		// Nothing is written without a source, because a restore by hand needs an empty directory.
+		// The member stores its ID only once the new cluster's source is decided. Until then the operator may have to restore
+		// by hand, which needs an empty data directory.
 		s.accepted = found.Source
 		c.runOn(accept, found)
 		return found, false
@@ -182,7 +192,7 @@ func (c *core) runOn(task Task, found autobootstrap.Finding) {
 		question: autobootstrap.Question{Purpose: autobootstrap.Confirm, From: c.search.self}})
 }
 
-// follow acts on a finding that does not lead to a new cluster.
+// follow acts on the result of a round of questions that has not found all members empty.
 func (c *core) follow(found autobootstrap.Finding) {
 	s := &c.search
 	state := Searching
@@ -209,7 +219,7 @@ func (c *core) follow(found autobootstrap.Finding) {
 	}
 }
 
-// blocker is why this member would not be part of a new cluster although all are empty, or "".
+// blocker returns why this member refuses to take part in a new cluster even if all listed members are empty, or "".
 func (c *core) blocker() string {
 	if c.search.caller == "" {
 		return ""
@@ -218,7 +228,7 @@ func (c *core) blocker() string {
 		"--initial-cluster, and otherwise check which of its peers' names leads here"
 }
 
-// mayBootstrap reports whether founding is up to this member, and nothing speaks against it.
+// mayBootstrap reports whether this member is the one that must bootstrap the cluster, and nothing prevents that.
 func (c *core) mayBootstrap(found autobootstrap.Finding) bool {
 	return found.Plan.Member != 0 && found.Reason == "" && c.blocker() == ""
 }
@@ -259,7 +269,7 @@ func (c *core) waitAndAsk(reason string) {
 	c.emit(arm{timer{taskTimer, query}, queryPause})
 }
 
-// wait publishes what the member waits for, and logs it now and then.
+// wait publishes what the member waits for. It also logs the reason, as often as waitingPause and changePause allow.
 func (c *core) wait(reason string) {
 	s := &c.status
 	if shown := c.describe(c.state, reason); shown != s.reason {
@@ -274,8 +284,11 @@ func (c *core) wait(reason string) {
 	}
 }
 
-// endSearch leaves the member in Starting, where it waits for Begin. With an Opener it first looks at its files again,
-// which creates them for a plan. A damaged member is Repairing until then.
+// endSearch ends the search for a cluster. Without an Opener, or with an error, it delivers the result and enters
+// Starting, where the member waits for Begin.
+//
+// With an Opener, it begins another start attempt instead, which creates the files for plan. A member with corrupt
+// files stays in Repairing during that attempt.
 func (c *core) endSearch(plan autobootstrap.Plan, err error) {
 	if !c.opening.active || err != nil {
 		c.opening = opening{}

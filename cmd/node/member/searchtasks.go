@@ -9,10 +9,10 @@ import (
 	"troupe/cmd/node/autobootstrap"
 )
 
-// errOutdated ends a restore whose reasons no longer hold. The member searches again.
+// errOutdated aborts a restore whose preconditions have stopped being true. The member then searches again.
 var errOutdated = errors.New("the restore was given up")
 
-// searchTask runs a task of the search, outside of the actor.
+// searchTask runs one task of the search for a cluster. It runs as a job, outside of the actor.
 func searchTask(ctx context.Context, cfg *Config, r run) ended {
 	f, end, timeout := r.autoBootstrap, ended{task: r.task}, cfg.queryTimeout()
 	switch r.task {
@@ -26,7 +26,7 @@ func searchTask(ctx context.Context, cfg *Config, r run) ended {
 		if f.KeepSource != nil {
 			end.err = f.KeepSource(*r.found.Source)
 		}
-		if end.err == nil && f.Restore == nil { // which needs an empty directory
+		if end.err == nil && f.Restore == nil { // f.Restore needs an empty directory, so no ID is stored for it
 			end.err = f.KeepID(r.question.From.ID)
 		}
 	case restore:
@@ -40,8 +40,9 @@ func searchTask(ctx context.Context, cfg *Config, r run) ended {
 	return end
 }
 
-// confirmRestore looks once more, because a replay takes long enough for volumes to arrive. Their data is then newer
-// than the backup, and this member should join their cluster.
+// confirmRestore checks the backup and the peers once more, just before a restore fills the data directory. Replaying a
+// backup takes long enough for other members' volumes to be mounted meanwhile. The data on those volumes is newer than
+// the backup, so this member should then join their cluster instead of restoring.
 func confirmRestore(ctx context.Context, cfg *Config, r run) error {
 	f, self, source := r.autoBootstrap, &r.question.From, r.found.Source
 	if !source.Chosen() {
@@ -55,7 +56,8 @@ func confirmRestore(ctx context.Context, cfg *Config, r run) error {
 		}
 	}
 	replies := f.AskAll(ctx, self.ListedURLs(), r.question, cfg.queryTimeout())
-	// A member that has restarted keeps its ID, but accepts nothing. It may have served from another volume meanwhile.
+	// A member that has restarted keeps its ID, but its response has no Accepts. It may have served from another volume in
+	// the meantime, so its earlier agreement does not count.
 	withdrawn := slices.ContainsFunc(replies, func(reply autobootstrap.Reply) bool {
 		a := reply.Response
 		return a != nil && slices.Contains(r.found.IDs, a.ID) && (a.Accepts == nil || *a.Accepts != *source)

@@ -11,37 +11,41 @@ import (
 )
 
 const (
-	// drainMax bounds how long requests that were admitted may take after the stop signal.
+	// drainMax is how long the stop waits for client requests that were admitted, counted from the start of Draining.
 	drainMax = 5 * time.Second
-	// goAwayMax is the part of it in which new requests are still served, for clients that have not seen GOAWAY yet.
+	// goAwayMax is the first part of drainMax. During that time the member still serves new requests, because some clients
+	// have not seen its GOAWAY yet.
 	goAwayMax = 2 * time.Second
-	// The only voter's clients have nowhere to go, and cannot renew their leases, until it is back. So it waits only for
-	// requests that are on their way: for soleGoAwayMin, and soleRoundTrips of its most distant client.
+	// While a cluster's only voter is down, its clients have no other member to go to, and cannot renew their leases. So
+	// that member stops quickly, and waits only for requests that are already on their way. It waits for soleGoAwayMin,
+	// plus soleRoundTrips round trips to its most distant client.
 	soleGoAwayMin  = 200 * time.Millisecond
 	soleRoundTrips = 2
-	// relayHeartbeats is for how many heartbeat intervals, up to relayMax, a former leader stays to pass on proposals.
-	// Followers send them to it until they hear of the new term, and nothing tells it when they have.
+	// relayHeartbeats is the number of heartbeat intervals for which a stopping member stays after it has transferred
+	// leadership, up to relayMax. It stays to forward proposals. Followers send their proposals to the old leader until
+	// they learn of the new term, and the old leader cannot tell when they have.
 	relayHeartbeats = 3
 	relayMax        = time.Second
-	// removalGrace is how long a removed member runs on, so that the commit of its removal reaches the others and the
-	// client that asked for it. etcd's number.
+	// removalGrace is how long a removed member keeps running, so that the other members and the client that asked for the
+	// removal learn that it is committed. etcd waits for the same time.
 	removalGrace = time.Second
-	// removedDrainMax replaces drainMax after that: a request that needs the cluster can no longer finish.
+	// removedDrainMax replaces drainMax for a member that was removed, or that must stop serving at once. A request that
+	// needs the cluster cannot finish on such a member.
 	removedDrainMax = 500 * time.Millisecond
 )
 
-// stopPlan is why the member stops and how far it is.
+// stopPlan records why the member stops, and how far the stop has got.
 type stopPlan struct {
 	leave
-	// removed makes the stop clean, as in etcd; cause is nil then.
+	// removed is true if the member was removed from the cluster. As in etcd, that is a clean stop, so cause is nil.
 	removed          bool
 	began, drainEnds time.Duration
 	drained          bool
-	// awaitsKeep says that only a finding is left to store.
+	// awaitsKeep is true when the stop waits only for a finding to be stored.
 	awaitsKeep bool
 }
 
-// leave begins the stop.
+// leave begins to stop the member.
 func (c *core) leave(m leave) {
 	c.stop = stopPlan{leave: m}
 	c.readiness.Behind = c.readiness.Behind || m.atOnce
@@ -101,7 +105,7 @@ func (c *core) draining(m message) {
 			c.finishStop()
 			return
 		}
-		c.enter(HandingOver) // another member that stops has chosen this one meanwhile
+		c.enter(HandingOver) // another stopping member has meanwhile transferred leadership to this one
 		c.handOver()
 	}
 }
@@ -119,7 +123,8 @@ func (c *core) turnUnready() {
 	c.handOver()
 }
 
-// handOver saves the cluster an election timeout without a leader.
+// handOver transfers leadership if this member leads. Otherwise the cluster would have no leader for an election
+// timeout after the stop.
 func (c *core) handOver() {
 	if c.mustHandOver() {
 		c.run(HandOver, 2*c.cfg.Election)
@@ -128,8 +133,9 @@ func (c *core) handOver() {
 	}
 }
 
-// endHandOver sends the clients to the other members and serves them until they have left. A member that has failed or
-// was removed cannot serve them.
+// endHandOver continues the stop after the leadership transfer. It sends GOAWAY, and serves the clients until they have
+// moved to other members. A member that has failed or was removed cannot serve them, and closes their connections
+// without that wait.
 func (c *core) endHandOver() {
 	if c.stop.drained {
 		c.finishStop()
@@ -149,7 +155,7 @@ func (c *core) endHandOver() {
 	}
 }
 
-// briefWait returns how long the only voter waits for its clients to leave, unless goAwayMax ends that earlier.
+// briefWait returns how long a cluster's only voter waits for its clients to leave. goAwayMax still limits the wait.
 func briefWait(clients Clients) time.Duration {
 	return soleGoAwayMin + soleRoundTrips*clients.LongestRoundTrip()
 }

@@ -2,15 +2,17 @@ package member
 
 import "time"
 
-// A member in Detached or Damaged serves no more, but the cluster would lose something if it exited: the only copy of
-// the data, or a vote that the quorum needs. It stays until CheckReplaceable says that this is over.
+// A member in the state Detached or Damaged has stopped serving its clients, but must not exit yet. A detached member
+// may have the only copy of the data, and the quorum may need a damaged member's vote. So the member keeps running
+// until the task CheckReplaceable reports that it may stop.
 
-// replaceablePause precedes each run of CheckReplaceable. Of two members that lose their databases at once, each has
-// therefore said so before the other asks.
+// replaceablePause is the pause before each run of CheckReplaceable. Suppose that m1 and m2 lose their databases at the
+// same time. The pause lets each publish its state before the other asks, so neither exits because it takes the other
+// for healthy.
 const replaceablePause = time.Second
 
-// detach takes a member out of service whose files are no longer at their path. One that serves no snapshot has no
-// reason to stay.
+// detach takes the member out of service, because its files are no longer at their path. The member keeps running so
+// that an operator can download a snapshot. If it cannot serve a snapshot, it stops instead.
 func (c *core) detach(m detach) {
 	switch {
 	case c.state.stops() || c.state == Detached:
@@ -22,8 +24,9 @@ func (c *core) detach(m detach) {
 	}
 }
 
-// loseDatabase takes a member out of service whose database is damaged or cannot be read. Its WAL is sound, so it goes
-// on voting and appending, unless no quorum counts it.
+// loseDatabase takes the member out of service, because its database is corrupt or unreadable. The WAL is intact, so
+// the member keeps voting and appending entries. It stops instead if no other member can use its vote, as with a
+// learner or the only voter.
 func (c *core) loseDatabase(cause error) {
 	switch {
 	case c.state.stops() || c.state == Damaged:
@@ -31,7 +34,7 @@ func (c *core) loseDatabase(cause error) {
 		c.dispatch(leave{cause: cause, atOnce: true})
 	default:
 		c.readiness.Damaged = true
-		c.readiness.Leaderless = !c.readiness.Ready // releases the connections that a start holds
+		c.readiness.Leaderless = !c.readiness.Ready // release the connections that a starting member holds
 		c.withdraw(Damaged, note{noteDamaged, cause})
 	}
 }
@@ -46,7 +49,8 @@ func (c *core) withdraw(s State, why note) {
 	c.run(Withdraw, 0)
 }
 
-// damaged also keeps up its duties, because it may have to vote for days.
+// damaged handles a message in the state Damaged. Unlike a detached member, a damaged member keeps running its periodic
+// jobs, because it may have to keep voting for days.
 func (c *core) damaged(m message) {
 	c.withdrawn(m)
 	if c.state == Damaged {
