@@ -21,19 +21,23 @@ func (o *options) isNew() bool {
 	return !holdsWAL(cmp.Or(o.node.WALDir, filepath.Join(o.dataDir(), "member/wal")))
 }
 
-// checkBootstrap refuses to found a cluster with settings that show a slip. A member that has data goes on.
+// checkBootstrap returns an error if the member would bootstrap a new cluster with settings that indicate an operator
+// error, such as a misspelled data-dir. A member that has data, or that joins an existing cluster, always passes.
 func (o *options) checkBootstrap() error {
 	if !o.isNew() || o.node.InitialClusterState == "existing" {
 		return nil
 	}
 	err := errors.Join(o.checkSpoiltDataDir(), o.checkLostDataDir(), o.checkLostState())
-	if o.node.InitialClusterState == "auto" { // it may only be rejoining, so node.Seams.FoundingSlip has the rest
+	// With auto, the member may only be rejoining its cluster. So the result of checkOpenBootstrap is passed on as
+	// node.Seams.FoundingSlip, and takes effect only if the member is really about to bootstrap.
+	if o.node.InitialClusterState == "auto" {
 		return err
 	}
 	return errors.Join(err, o.checkOpenBootstrap())
 }
 
-// checkSpoiltDataDir refuses what a file of variables has left in the path, which then names another directory.
+// checkSpoiltDataDir rejects a data-dir that begins or ends with a quote, white space or a carriage return. An
+// environment file can leave such a character in the value, which then names a different, empty directory.
 func (o *options) checkSpoiltDataDir() error {
 	dir := o.node.DataDir
 	if dir == strings.Trim(dir, "\"' \t\r") {
@@ -43,8 +47,8 @@ func (o *options) checkSpoiltDataDir() error {
 		"character, or write ./NAME/ if it belongs to the name", dir, errWouldBootstrap)
 }
 
-// emptyPlace names a flag or a variable that would say where the data is, but is empty, as after an unset shell
-// variable. fs has read the command line.
+// emptyPlace finds a flag or variable for data-dir or config-file that is given with an empty value, as happens with an
+// unset shell variable. It returns a description for an error message, or "". fs must have parsed the command line.
 func emptyPlace(fs *flag.FlagSet, environ []string) string {
 	given := givenFlags(fs)
 	for _, name := range []string{flagDataDir, flagConfigFile} {
@@ -60,8 +64,13 @@ func emptyPlace(fs *flag.FlagSet, environ []string) string {
 	return ""
 }
 
-// checkLostDataDir refuses a data-dir that is misspelled or empty, or that holds data and does not count, and a
-// file that was emptied. The member would leave its data where it is, and serve an empty cluster from ./NAME.etcd.
+// checkLostDataDir returns an error if data-dir is unset, although the operator seems to have meant to set it. The
+// member would otherwise ignore its real data, and serve an empty cluster from ./NAME.etcd. The cases are:
+//
+//   - data-dir names a directory with a WAL, but in a place that is ignored, such as a flag beside --config-file.
+//   - A flag or variable for data-dir or config-file is empty.
+//   - An unknown variable or key resembles data-dir.
+//   - The configuration file sets nothing, as if it had been emptied by accident.
 func (o *options) checkLostDataDir() error {
 	used := slices.IndexFunc(o.mentions, func(m mention) bool {
 		return m.flag == flagDataDir && m.kind == written && holdsWAL(filepath.Join(m.value, "member/wal"))
@@ -89,7 +98,8 @@ func (o *options) checkLostDataDir() error {
 	return fmt.Errorf("%s: %w in ./%s; %s", operatorError, errWouldBootstrap, o.dataDir(), o.placeOf(flagDataDir))
 }
 
-// checkLostState refuses an `existing` that has given way to the default.
+// checkLostState returns an error if initial-cluster-state=existing is written in a place that is ignored. The default
+// would then apply, and the member would bootstrap a cluster instead of joining one.
 func (o *options) checkLostState() error {
 	i := slices.IndexFunc(o.mentions, func(m mention) bool { return m.flag == flagClusterState && m.value == "existing" })
 	if i < 0 || o.set[flagClusterState] {
@@ -98,7 +108,8 @@ func (o *options) checkLostState() error {
 	return fmt.Errorf("%s does not apply: %w; %s", o.mentions[i].origin, errWouldBootstrap, o.placeOf(flagClusterState))
 }
 
-// bootstrapGauge tells doctor what the member would do if it lost its data.
+// bootstrapGauge returns a metric that tells `troupectl doctor` whether the member would bootstrap a new cluster if it
+// lost its data.
 func (o *options) bootstrapGauge() prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "troupe_founds_if_empty", Help: "1 if the next start has --initial-cluster-state=new.",
@@ -110,7 +121,8 @@ func (o *options) bootstrapGauge() prometheus.Collector {
 	})
 }
 
-// nextClusterState reads the configuration file again, because operators end the founding there without a restart.
+// nextClusterState returns the initial-cluster-state that the next start would have. It reads the configuration file
+// again, because operators change that key after the bootstrap without restarting the member.
 func (o *options) nextClusterState() string {
 	if info, err := os.Stat(o.configFile); err != nil || !info.Mode().IsRegular() { // a pipe would block
 		return o.node.InitialClusterState
@@ -119,6 +131,6 @@ func (o *options) nextClusterState() string {
 	if err != nil {
 		return o.node.InitialClusterState
 	}
-	state, _ := file.Value(flagClusterState) // a value of another type stops the start
+	state, _ := file.Value(flagClusterState) // a value that is no string would fail the next start anyway
 	return cmp.Or(state, "new")
 }

@@ -9,8 +9,8 @@ import (
 	"troupe/cmd/node"
 )
 
-// runCheck is `troupe check`: it judges flags, variables and the configuration file as a start would. It binds no port
-// and writes no file, not even the log, so it can run beside the member.
+// runCheck implements `troupe check`, which validates the flags, variables and configuration file as a start would. It
+// binds no port and writes no file, not even the log, so it can run beside a running member.
 func runCheck(args, environ []string, stdout, stderr io.Writer) int {
 	o, err := parse(args, environ)
 	if errors.Is(err, errHelp) {
@@ -18,7 +18,8 @@ func runCheck(args, environ []string, stdout, stderr io.Writer) int {
 		return exitOK
 	}
 	if err == nil {
-		err = cmp.Or(o.checkBootstrap(), o.checkCredentials()) // a member with data would start, without its backup
+		// Always check the credentials. With bad ones, a member that has data would start, but without its backup.
+		err = cmp.Or(o.checkBootstrap(), o.checkCredentials())
 		if warning := node.RetentionWarning(&o.node); warning != "" {
 			o.warnings = append(o.warnings, warning)
 		}

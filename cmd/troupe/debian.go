@@ -10,7 +10,7 @@ import (
 
 // warnOfPurge warns of directories that `apt purge etcd-server` would delete. root is "/" outside tests.
 func warnOfPurge(o *options, root string) {
-	// The script that deletes them stays after `apt remove`.
+	// The package's postrm script deletes the directories on a purge. It stays installed after `apt remove`.
 	if _, err := os.Stat(filepath.Join(root, "var/lib/dpkg/info/etcd-server.postrm")); err != nil {
 		return
 	}

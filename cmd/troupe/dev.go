@@ -20,7 +20,8 @@ TROUPE_* variables are ignored.
 
 `
 
-// devReservedFlags must differ between members, or would replace or split the cluster that troupe dev sets up.
+// devReservedFlags cannot be passed to the members of `troupe dev`. Each of them must differ between the members, or
+// would replace or split the cluster that the command sets up.
 var devReservedFlags = []string{
 	"name", "data-dir", "wal-dir", "listen-client-urls", "advertise-client-urls", "listen-peer-urls",
 	"initial-advertise-peer-urls", "listen-client-http-urls", "listen-metrics-urls", "debug-listen-urls",
@@ -35,7 +36,7 @@ func runDev(args, environ []string, stdout, stderr io.Writer) int {
 		fmt.Fprint(stdout, devUsage)
 		devFlagSet(&config).VisitAll(func(f *flag.Flag) { printFlag(stdout, f) })
 		return exitOK
-	case errors.Is(err, errHelp): // among the member flags
+	case errors.Is(err, errHelp): // --help was given after "--", among the member flags
 		printHelp(stdout)
 		return exitOK
 	case err != nil:
@@ -95,8 +96,8 @@ func parseDev(args []string) (dev.Config, error) {
 	return c, err
 }
 
-// withoutFlagVariables drops the variables that set flags: they are meant for one member, and a member refuses a
-// variable whose flag is also on its command line.
+// withoutFlagVariables returns environ without the ETCD_* and TROUPE_* variables. Such variables are meant for a single
+// member, and a member refuses to start if a variable sets a flag that is also on its command line.
 func withoutFlagVariables(environ []string) []string {
 	return slices.DeleteFunc(slices.Clone(environ), func(entry string) bool {
 		return slices.ContainsFunc(environmentPrefixes, func(prefix string) bool { return strings.HasPrefix(entry, prefix) })

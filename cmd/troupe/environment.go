@@ -16,14 +16,17 @@ import (
 	"troupe/cmd/internal/fatal"
 )
 
-// settingsOf turns variables into settings. A variable whose flag is given too is an error, as in etcd: either could
-// be the one that was meant. An ETCD_* variable that etcd does not know is optional, and yields to the flag.
+// settingsOf converts environment variables to settings. given are the names of the flags on the command line.
+//
+// As in etcd, it is an error to give both a variable and its flag, because either could be the one that was meant. The
+// exception is an ETCD_* variable that etcd itself would ignore: the flag then wins, with a warning. An ETCD_* variable
+// for a flag that etcd does not have becomes an optional setting.
 func settingsOf(variables []variable, given []string, o *options) (settings []setting) {
 	for _, v := range variables {
 		rules, added := addedFlags[v.flag]
 		optional := strings.HasPrefix(v.key, "ETCD_") && (added || isOld(v.flag))
 		if v.flag == "backup-encrypt-to" && backingUp(variables, given) {
-			optional = false // ignoring it would store the data unencrypted
+			optional = false // ignoring this variable would leave the backup unencrypted
 		}
 		if optional && rules.troupeOnly {
 			o.warn("environment variable %s is ignored: --%s is read only from TROUPE_%s", v.key, v.flag,
@@ -77,8 +80,9 @@ func (v variable) conflict(*flag.FlagSet, *options) error {
 	return err
 }
 
-// warnOfLeftovers points out what stays in a value when an environment file is read without a shell. The value is
-// used as it is, as by etcd: a data directory may have such a name already.
+// warnOfLeftovers warns of quotes around the variable's value, and of a carriage return at its end. These stay in the
+// value when an environment file is read without a shell. Like etcd, troupe uses the value unchanged, because a data
+// directory with such a name may already exist.
 func (v variable) warnOfLeftovers(o *options) {
 	value, carriageReturn := strings.CutSuffix(v.value, "\r")
 	rules, added := addedFlags[v.flag]
@@ -92,7 +96,8 @@ func (v variable) warnOfLeftovers(o *options) {
 	}
 }
 
-// checkWritable reports why a file cannot be appended to or created. The data directory need not exist yet.
+// checkWritable returns an error if the file at path can be neither appended to nor created. A new file directly in
+// dataDir always passes, because that directory may not exist yet.
 func checkWritable(path, dataDir string) error {
 	info, err := os.Stat(path)
 	switch {

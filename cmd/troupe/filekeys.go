@@ -10,7 +10,7 @@ import (
 	"troupe/cmd/node"
 )
 
-// The sections of the file that hold TLS settings.
+// These are the sections of the configuration file that hold TLS settings.
 const sectionClientTLS, sectionPeerTLS = "client-transport-security", "peer-transport-security"
 
 // tlsSectionOf returns the TLS section that has a key for the flag, or "".
@@ -25,14 +25,16 @@ func tlsSectionOf(flagName string) string {
 	return ""
 }
 
-// flagOnly reports whether etcd has a flag of this name, other than for TLS, but no top-level key.
+// flagOnly reports whether etcd reads key only as a flag, and not as a top-level key of its configuration file. It does
+// not cover the TLS flags, which classifyTLSKeys handles.
 func flagOnly(key string) bool {
 	return slices.ContainsFunc([]string{"discovery-", "raft-", "socket-"}, func(prefix string) bool {
 		return strings.HasPrefix(key, prefix) && !strings.HasPrefix(key, "discovery-srv")
 	})
 }
 
-// tlsSide returns the settings of a TLS section, and whether the member listens with them.
+// tlsSide returns the client or peer TLS settings that a section of the file stands for. listens is true if the member
+// listens on a TLS URL that uses these settings.
 func (o *options) tlsSide(section string) (settings *node.TLSConfig, listens bool) {
 	c := &o.node
 	settings, urls := &c.PeerTLS, c.ListenPeerURLs
@@ -43,10 +45,14 @@ func (o *options) tlsSide(section string) (settings *node.TLSConfig, listens boo
 	return settings, slices.ContainsFunc(urls, func(u url.URL) bool { return u.Scheme == "https" || u.Scheme == "unixs" })
 }
 
-// classifyTLSKeys decides on the TLS flags that are top-level keys, which etcd ignores. Where a port uses TLS they may
-// be what protects it, so they apply or stop the start. Elsewhere they are optional. One that weakens a check is
-// ignored if the section has the certificate, which makes the file work on etcd with that check. preview holds what
-// the other settings say.
+// classifyTLSKeys handles TLS flags that are written as top-level keys of the configuration file. etcd ignores them
+// there, and reads them only in their TLS section. preview holds the options from all other keys.
+//
+//   - If the member listens with TLS on the key's side (client or peer), the key may be what protects the port. So it
+//     is applied, and an invalid value stops the start.
+//   - Otherwise the key is an optional setting, which is dropped if it would stop the start.
+//   - A key that turns off the verification of SANs is ignored if the section has a certificate. Such a file works on
+//     etcd with that verification, and troupe must not weaken it.
 func classifyTLSKeys(settings []setting, preview *options) {
 	for i := range settings {
 		s := &settings[i]
@@ -71,7 +77,8 @@ func classifyTLSKeys(settings []setting, preview *options) {
 	}
 }
 
-// checkOptionalTLS reads the files of a side that has optional top-level keys, while those can still be dropped.
+// checkOptionalTLS checks that the TLS files can be read on each side (client or peer) that has optional top-level TLS
+// keys. An error at this point lets resolve drop those keys. Later it would stop the start.
 func (o *options) checkOptionalTLS() error {
 	for _, section := range o.topLevelTLS {
 		c, listens := o.tlsSide(section)
@@ -87,7 +94,8 @@ func (o *options) checkOptionalTLS() error {
 	return nil
 }
 
-// meantInSection suggests what an unknown key of a section stands for.
+// meantInSection returns a hint for the warning about an unknown key in a section of the configuration file, such as ";
+// did you mean cert-file?".
 func meantInSection(fs *flag.FlagSet, section, key string) string {
 	keys := sortedKeys(sections[section])
 	plain := strings.TrimPrefix(strings.TrimPrefix(strings.ReplaceAll(key, "_", "-"), "experimental-"), "peer-")

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// backingUp reports whether a flag or a TROUPE_* variable turns the archive on.
+// backingUp reports whether a flag or a TROUPE_* variable turns the continuous backup on.
 func backingUp(variables []variable, given []string) bool {
 	return slices.Contains(given, "backup-url") || slices.ContainsFunc(variables, func(v variable) bool {
 		return v.flag == "backup-url" && !strings.HasPrefix(v.key, "ETCD_")

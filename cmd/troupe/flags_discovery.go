@@ -53,14 +53,14 @@ func (v endpointsValue) Set(s string) error {
 // plainLocation matches a directory or a bucket without credentials or a query.
 var plainLocation = regexp.MustCompile(`^(file://|s3://)?[^:@?#=]*$`)
 
-// redact returns the value of a flag, variable or file key for use in a message, or a placeholder if it may contain a
-// password. It goes by parts of the name so that it also covers most misspellings.
+// redact returns the value of a flag, variable or file key for use in a message. It returns a placeholder instead if
+// the value may contain a secret. It matches parts of the name, so that it also covers most misspelled names.
 func redact(name, value string) string {
 	name = strings.ReplaceAll(strings.ToLower(name), "_", "-")
 	plain := plainLocation.MatchString(value) && !strings.Contains(value, "AGE-SECRET-KEY")
 	if strings.HasSuffix(name, "backup-url") && !plain || strings.HasSuffix(name, "backup-encrypt-to") ||
 		strings.HasSuffix(name, "identity-file") {
-		return "[redacted]" // by mistake, each may hold a secret
+		return "[redacted]" // an operator may have put a secret into any of these by mistake
 	}
 	for _, part := range []string{"pas", "user", "discovery-auth", sectionDiscovery} {
 		if strings.Contains(name, part) {

@@ -8,7 +8,7 @@ import (
 
 const experimental = "experimental-"
 
-// experimentalFlags have lost the prefix that they had in etcd 3.5 and 3.6.
+// experimentalFlags are the flags whose names began with "experimental-" in etcd 3.5 and 3.6.
 var experimentalFlags = []string{
 	"bootstrap-defrag-threshold-megabytes", "compact-hash-check-time", "compaction-batch-limit",
 	"compaction-sleep-interval", "corrupt-check-time", "distributed-tracing-address", "distributed-tracing-instance-id",
@@ -16,10 +16,10 @@ var experimentalFlags = []string{
 	"enable-distributed-tracing", "max-learners", "memory-mlock", "peer-skip-client-san-verification",
 	"snapshot-catchup-entries", "warning-apply-duration", "warning-unary-request-duration",
 	"watch-progress-notify-interval",
-	"snapshot-catch-up-entries", // the spelling in their configuration files
+	"snapshot-catch-up-entries", // the spelling in the configuration files of those releases
 }
 
-// experimentalGates had that prefix too, and have become feature gates.
+// experimentalGates maps former "experimental-" flags to the feature gates that have replaced them.
 var experimentalGates = map[string]string{
 	"initial-corrupt-check":             gateInitialCorrupt,
 	"compact-hash-check-enabled":        gateCompactHash,
@@ -30,10 +30,10 @@ var experimentalGates = map[string]string{
 	"set-member-localaddr":              gateLocalAddr,
 }
 
-// alias is the value of an old flag, which sets its successor.
+// alias is the flag.Value of an old flag name. Setting it sets the flag or feature gate that has replaced the name.
 type alias struct {
 	takes    valueKind
-	standard string // the default
+	standard string // the default value, as text
 	set      func(string) error
 }
 
@@ -42,7 +42,8 @@ func (a alias) Set(text string) error { return a.set(text) }
 func (a alias) kind() valueKind       { return a.takes }
 func (a alias) IsBoolFlag() bool      { return a.takes == kindBool }
 
-// acceptExperimental declares the old names. A successor that is given too wins, whichever of the two is read first.
+// acceptExperimental declares the old "experimental-" names in fs. If both an old name and its successor are given, the
+// successor wins, whichever of the two is read first.
 func acceptExperimental(fs *flag.FlagSet, o *options) {
 	const warning = "--experimental-%s is an old name: it applies as --%s=%s, unless that is set too"
 	for _, name := range experimentalFlags {

@@ -7,14 +7,15 @@ import (
 	"strings"
 )
 
-// ignoredFlags are those that etcd still reads, for old command lines, and does nothing with.
+// ignoredFlags are obsolete flags that etcd still accepts and ignores, so that old command lines keep working.
 var ignoredFlags = []string{
 	"cluster-active-size", "cluster-remove-delay", "cluster-sync-interval", "config", "force", "max-result-buffer",
 	"max-retry-attempts", "peer-heartbeat-interval", "peer-election-timeout", "retry-interval", "snapshot", "v", "vv",
 	"test.coverprofile", "test.outputdir",
 }
 
-// legacyFlags are for features that etcd has removed. Manifests still set them, so they are read and checked.
+// legacyFlags declares the flags of features that etcd has removed. Existing manifests still set them, so they are
+// parsed, and checkLegacy checks them.
 func legacyFlags(fs *flag.FlagSet, _ *options) {
 	const usage = "Ignored."
 	fs.Bool("enable-v2", false, "Ignored: the v2 API is not served, and a member with v2 keys does not start.")
@@ -32,16 +33,18 @@ func legacyFlags(fs *flag.FlagSet, _ *options) {
 
 var legacy = flagsOf(legacyFlags)
 
-// isOld reports whether a flag is accepted only for the settings of etcd 3.5 and 3.6.
+// isOld reports whether a flag is accepted only so that the settings of etcd 3.5 and 3.6 keep working.
 func isOld(name string) bool {
 	return strings.HasPrefix(name, experimental) || legacy.Lookup(name) != nil
 }
 
-// errWouldBootstrap stops a start whether the setting is a flag, a variable or a key.
+// errWouldBootstrap is part of the error for a setting that would make the member bootstrap a cluster by mistake. It
+// always stops the start: resolve never drops an optional variable or key to get past it.
 var errWouldBootstrap = errors.New("this member has no data, and would found a cluster of its own")
 
-// checkLegacy warns of the legacy flags, and refuses those without which the process would do something else than it
-// was told. Like etcd 3.5, a member that has data ignores --proxy and --discovery.
+// checkLegacy warns that the legacy flags are ignored. It returns an error for a legacy flag if ignoring it would make
+// the process do something other than it was told, such as run as a member instead of a proxy. As in etcd 3.5, a member
+// that has data ignores --proxy and --discovery.
 func (o *options) checkLegacy(fs *flag.FlagSet) (err error) {
 	isNew := o.isNew()
 	hasMembers := o.set["initial-cluster"] || o.set["discovery-srv"] || o.set["discovery-endpoints"]

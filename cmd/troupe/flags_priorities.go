@@ -9,8 +9,8 @@ import (
 	"troupe/proto"
 )
 
-// choosePriority takes this member's priority from --leader-priorities. Every entry is checked, so that all members
-// agree on whether the flag is valid.
+// choosePriority sets this member's leader priority from --leader-priorities. It also validates the other members'
+// entries, so that all members agree on whether the flag is valid.
 func (o *options) choosePriority() error {
 	if o.priorities == "" {
 		return nil
@@ -31,7 +31,7 @@ func (o *options) choosePriority() error {
 		if name == o.node.Name {
 			o.node.LeaderPriority = priority
 		} else if list := o.node.InitialCluster; list != "" && !strings.Contains(","+list, ","+name+"=") {
-			// Not an error: a member that was added later is not in the first members' lists.
+			// This is only a warning, because a member that was added later is not in the initial members' --initial-cluster.
 			o.warn("--leader-priorities: %q is not in --initial-cluster; only a member of that name gets its priority", name)
 		}
 	}

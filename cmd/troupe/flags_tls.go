@@ -72,8 +72,8 @@ func (v namesValue) Set(s string) error {
 	return nil
 }
 
-// setList drops empty items, which would match certificates without a common name. A list of nothing else keeps one,
-// as in etcd, because an empty list permits everything.
+// setList stores the names without the empty items, which would match certificates that have no common name. If all
+// items are empty, it keeps one empty name, as etcd does, because an empty list would permit every certificate.
 func (v namesValue) setList(items []string) {
 	*v.names = nil
 	for _, item := range items {

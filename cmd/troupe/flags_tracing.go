@@ -26,7 +26,8 @@ func tracingFlags(fs *flag.FlagSet, o *options) {
 		"How many of a million calls without a trace are sampled.\nFor calls with a trace, the caller decides.")
 }
 
-// checkTracing only warns, because a member must not stay down for the sake of its traces.
+// checkTracing validates the tracing flags. It only warns of a bad value, because a mistake in tracing must not keep a
+// member from starting.
 func (o *options) checkTracing(fs *flag.FlagSet) {
 	if !o.node.EnableTracing {
 		flagsOf(tracingFlags).VisitAll(func(f *flag.Flag) {
@@ -50,7 +51,7 @@ func (o *options) checkTracing(fs *flag.FlagSet) {
 	}
 }
 
-// isCollectorAddress also accepts gRPC's own schemes, which work with etcd.
+// isCollectorAddress reports whether address is HOST:PORT, or has one of gRPC's own schemes, which etcd accepts too.
 func isCollectorAddress(address string) bool {
 	switch scheme, _, _ := strings.Cut(address, ":"); scheme {
 	case "dns", "passthrough", "unix", "unix-abstract":

@@ -13,10 +13,16 @@ import (
 	"troupe/cmd/node"
 )
 
-// A setting can be written down and yet not count: the file replaces all flags and variables, only its first document
-// is read, a repeated key or section replaces the earlier one, and an unknown key is ignored. As with etcd, that is
-// mostly a warning. But a member that has lost its backup's URL or key uploads nothing or plaintext, and a TLS port
-// that has lost a check admits strangers, while everything seems to work. So these stop the start.
+// An operator can write a setting in a place where it has no effect:
+//
+//   - A configuration file replaces all flags and variables.
+//   - Only the file's first YAML document is read.
+//   - A repeated key or section replaces the earlier one.
+//   - An unknown key is ignored.
+//
+// As in etcd, such a lost setting usually causes only a warning. But some losses are dangerous, while everything seems
+// to work. Without its backup's URL a member uploads nothing, and without its backup's key it uploads plaintext. A TLS
+// port that has lost a check admits unauthorized callers. The checks in this file stop the start in these cases.
 
 const (
 	flagBackupURL = "backup-url"
@@ -35,21 +41,21 @@ const (
 	flagClusterState = "initial-cluster-state"
 )
 
-// evidence says what shows that somebody wanted a flag.
+// evidence is the kind of sign that the operator has meant to set a flag.
 type evidence uint8
 
 const (
-	// written is a value that is surely meant for the flag, whether or not its place counts.
+	// written is a value that is certainly meant for the flag, whether or not it is in a place that takes effect.
 	written evidence = 1 << iota
-	// misspelled is an unknown key or variable that resembles the flag, in a place that counts.
+	// misspelled is an unknown key or variable that resembles the flag, in a place that would take effect.
 	misspelled
 )
 
-// loss is what happens for lack of a flag.
+// loss describes the harm that follows if a flag that the operator has meant to set does not take effect.
 type loss struct {
 	flag    string
 	shownBy evidence
-	// happens reports whether the flag is missing, and has something to protect.
+	// happens reports whether the options lack the flag's protection although they need it.
 	happens func(*options) bool
 	effect  string
 }
@@ -60,8 +66,9 @@ const (
 	admitsAllNames  = " port would admit every name that its CA has signed"
 )
 
-// losses stop every start, except that of the retention. checkBootstrap judges the loss of data-dir and of
-// initial-cluster-state, which matters only to a member without data.
+// losses are the cases that checkLosses looks for. Each stops the start, even of a member with data, except the loss of
+// backup-retention. A lost data-dir or initial-cluster-state matters only to a member without data, so checkBootstrap
+// handles those two.
 var losses = []loss{
 	{flagBackupURL, written, func(o *options) bool { return !o.backsUp() }, "there would be no backup"},
 	{flagEncryptTo, written | misspelled, (*options).backsUpPlaintext, "the backup would not be encrypted"},
@@ -101,14 +108,17 @@ func lacksNames(c *node.TLSConfig) bool {
 
 var errLostProtection = errors.New("correct or remove it")
 
-// mention is a place that shows that somebody wanted a flag.
+// mention is a flag, variable or key which shows that the operator has meant to set a flag, even if it has no effect.
 type mention struct {
 	flag, origin, value string
 	kind                evidence
 }
 
-// checkLosses refuses the options if a protection is written down and does not apply. Only the retention has a safe
-// value. With "backup-retension: 30d", the default would delete 23 days of history within a minute, so all is kept.
+// checkLosses returns an error if the operator has written a protective setting that does not take effect.
+//
+// A misspelled backup-retention causes only a warning, because that flag has a safe value. With "backup-retension:
+// 30d", the default of 7 days would delete 23 days of the backup within a minute. So the retention is set to 0, which
+// keeps everything.
 func (o *options) checkLosses() (err error) {
 	for _, l := range losses {
 		i := slices.IndexFunc(o.mentions, func(m mention) bool {
@@ -138,12 +148,14 @@ var (
 	tlsFileKey = regexp.MustCompile(`^(peer|client)?(trusted)?(ca|crl)(cert)?(file)?$`)
 	allowedKey = regexp.MustCompile(`^(peer|client)?(cert)?allowed(cn|hostname)s?$`)
 	tlsSection = regexp.MustCompile(`transport|security`)
-	// dataDirWords matches the keys for data-dir that are too far from it for a typo, such as etcd_data_directory.
+	// dataDirWords matches keys that are meant for data-dir, but differ from it by more than a typo, such as
+	// etcd_data_directory.
 	dataDirWords = regexp.MustCompile(`data[-. ]?(dir|path|folder)`)
 )
 
-// meantFlag returns the flag that a key or a variable seems meant for, or "". It is sure only of a protection, of
-// data-dir and of initial-cluster-state. section is empty at the top level.
+// meantFlag returns the flag that a key or a variable seems to be meant for, or "". section is empty for a top-level
+// key or a variable. sure is true if there is no doubt, which can be so only for the backup's URL and key, the TLS
+// checks, data-dir and initial-cluster-state.
 func meantFlag(fs *flag.FlagSet, section, key, value string) (name string, sure bool) {
 	key = strings.ReplaceAll(strings.ToLower(key), "_", "-")
 	section = strings.ToLower(section)
@@ -178,7 +190,7 @@ func meantTLSFlag(section, key string) string {
 	if match := allowedKey.FindStringSubmatch(key); match != nil {
 		switch client := cmp.Or(match[1], side) == "client"; {
 		case client && match[3] == "cn":
-			return "" // which is no flag
+			return "" // etcd has no flag for the allowed common names of clients
 		case client:
 			return flagClientHostname
 		case match[3] == "cn":
@@ -201,8 +213,9 @@ func meantTLSFlag(section, key string) string {
 	return flagClientCA
 }
 
-// noteUnknown records an unknown key or variable, and returns the flag that it seems meant for. An ETCD_* variable may
-// be another program's, so it never stops a member that has data.
+// noteUnknown records an unknown key or variable as a possible misspelling, and returns the flag that it seems to be
+// meant for. An ETCD_* variable may belong to another program, so it must never stop a member that has data. It is
+// therefore recorded only if it resembles backup-retention or data-dir.
 func (o *options) noteUnknown(fs *flag.FlagSet, origin, name string) string {
 	meant, _ := meantFlag(fs, "", name, "")
 	if !strings.HasPrefix(origin, "ETCD_") || meant == flagRetention || meant == flagDataDir {
@@ -211,9 +224,12 @@ func (o *options) noteUnknown(fs *flag.FlagSet, origin, name string) string {
 	return meant
 }
 
-// mentionsBeside searches the command line, which fs has read, and the environment. An ETCD_* variable counts only
-// under its flag's exact name, because any other may belong to another program. So may the backup's URL, which
-// troupectl reads too, and TROUPE_CACERT, which is what clients call their CA.
+// mentionsBeside returns the mentions on the command line, which fs has parsed, and in the environment. It skips
+// variables that may be meant for another program:
+//
+//   - an ETCD_* variable, unless it has exactly its flag's name;
+//   - a variable for the backup's URL, which troupectl reads too;
+//   - TROUPE_CACERT, which is the CA of a client.
 func mentionsBeside(fs *flag.FlagSet, environ []string) (found []mention) {
 	exact := []string{flagDataDir, flagClusterState}
 	for _, l := range losses {

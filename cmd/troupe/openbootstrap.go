@@ -13,24 +13,27 @@ import (
 	"troupe/cmd/node"
 )
 
-// Some settings ask for a protection that the cluster would not have. etcd starts all the same, and so does a member
-// with data, because that may be on its way to TLS. But a cluster is not founded with them.
+// Some settings ask for a protection that would not take effect, such as a CA for the peers together with http:// peer
+// URLs. etcd starts with such settings. So does a troupe member that has data, because its cluster may be in the middle
+// of a migration to TLS. But troupe refuses to bootstrap a new cluster with them.
 
-// checkOpenBootstrap returns why these settings must found no cluster, or nil.
+// checkOpenBootstrap returns an error if a cluster that is bootstrapped with these settings would lack a protection
+// that they ask for.
 func (o *options) checkOpenBootstrap() error {
-	if !lastWrite(o.dataDir()).IsZero() { // a restore without --wal-dir has left only the database
+	if !lastWrite(o.dataDir()).IsZero() { // a database without a WAL, as a restore without --wal-dir leaves it
 		return o.checkIdleRestrictions()
 	}
 	return errors.Join(o.checkIdleRestrictions(), o.checkIdlePeerCA(), o.checkIdlePassword(), o.checkCredentials())
 }
 
-// checkCredentials refuses a credentials file with which the cluster would run without its backup.
+// checkCredentials returns an error if the backup's credentials file does not contain the keys for the object store.
+// The cluster would then run without its continuous backup.
 func (o *options) checkCredentials() error {
 	return objectstore.CheckCredentials(o.node.Archive.URL, o.node.Archive.CredentialsFile)
 }
 
-// checkIdleRestrictions refuses a revocation list or allowed names on a port that asks for no certificate. With
-// --peer-auto-tls, that is on purpose.
+// checkIdleRestrictions returns an error if a TLS port has a revocation list or allowed names, but does not ask callers
+// for a certificate, so that these have no effect. A port with auto-TLS passes, because it omits that check on purpose.
 func (o *options) checkIdleRestrictions() (err error) {
 	for _, ca := range []string{flagClientCA, flagPeerCA} {
 		c, listens := o.tlsSide(tlsSectionOf(ca))
@@ -43,7 +46,8 @@ func (o *options) checkIdleRestrictions() (err error) {
 	return err
 }
 
-// checkIdlePeerCA refuses a CA for the peers beside a peer port that other machines reach without a certificate.
+// checkIdlePeerCA returns an error if the peers have a CA, but other machines can still use the peer port without a
+// certificate from that CA.
 func (o *options) checkIdlePeerCA() error {
 	c := &o.node
 	isPlain := func(u url.URL) bool { return u.Scheme == "http" }
@@ -51,7 +55,8 @@ func (o *options) checkIdlePeerCA() error {
 	switch open := node.OpenURLs(c.ListenPeerURLs); {
 	case c.PeerTLS.TrustedCAFile == "" || len(open) == 0:
 		return nil
-	// If only the listening URL is plain, a proxy in front of it has the TLS, and the CA is for calling the others.
+	// An http listen URL with an https advertised URL is fine. A proxy in front of the member then terminates TLS, and the
+	// member uses the CA when it calls its peers.
 	case slices.ContainsFunc(open, isPlain) && slices.ContainsFunc(c.AdvertisePeerURLs, isPlain):
 		cause = "the peer URLs begin with http://"
 		remedy = "Write https:// in listen-peer-urls, initial-advertise-peer-urls and initial-cluster"
@@ -65,8 +70,9 @@ func (o *options) checkIdlePeerCA() error {
 		"or remove --%s to found an open cluster", cause, remedy, flagPeerCA)
 }
 
-// idlePassword returns the variable with which Bitnami's image would turn authentication on, or "". Inside that image,
-// a script does so after the start.
+// idlePassword returns the name of a variable with which Bitnami's etcd image would turn authentication on, but which
+// has no effect here. It returns "" if there is none, or if ALLOW_NONE_AUTHENTICATION is set. It also returns "" inside
+// Bitnami's image, where a script turns authentication on after the start.
 func idlePassword(environ []string) (variable string) {
 	for _, entry := range environ {
 		switch key, value, _ := strings.Cut(entry, "="); {
@@ -89,7 +95,8 @@ func (o *options) checkIdlePassword() error {
 		"it, and run `troupectl enable-auth` once the cluster serves", o.idlePassword)
 }
 
-// openPeerPortGauge tells doctor of a member that runs with what checkIdlePeerCA refuses.
+// openPeerPortGauge returns a metric that tells `troupectl doctor` whether this member runs with settings that
+// checkIdlePeerCA would reject.
 func (o *options) openPeerPortGauge() prometheus.Collector {
 	gauge := prometheus.NewGauge(prometheus.GaugeOpts{Name: "troupe_peer_ca_unused",
 		Help: "1 if the peers have a CA, but other machines reach the peer port without a certificate."})

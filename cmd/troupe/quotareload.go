@@ -13,19 +13,21 @@ import (
 	"troupe/storeactor"
 )
 
-// quotaReloader takes the prefix quotas from the configuration file again.
+// quotaReloader reloads the prefix quotas from the configuration file on SIGHUP.
 //
-// logrotate sends the same signal at night, when nobody watches, and the file may be half edited then. So the quotas
-// change only if the next start would accept the whole file. They end only if nothing suggests an accident: an empty
-// file and a misspelled key both set no quota, and a start merely warns of them.
+// logrotate also sends SIGHUP, at night when nobody is watching, and the file may be half edited then. So the quotas
+// change only if the next start would accept the whole file.
+//
+// An empty file or a misspelled key also sets no quota, and a start only warns of these. So a file without the key
+// removes all quotas only if it causes no new warning.
 type quotaReloader struct {
 	log zerolog.Logger
-	// started are the options of this run.
+	// started are the options with which this process was started.
 	started *options
 
 	mu      sync.Mutex
 	current []storeactor.PrefixQuota
-	// set is nil until the store runs.
+	// set passes new quotas to the store. It is nil until the store runs.
 	set func([]storeactor.PrefixQuota) error
 }
 
@@ -33,13 +35,13 @@ func newQuotaReloader(o *options, log zerolog.Logger) *quotaReloader {
 	return &quotaReloader{log: log, started: o, current: o.node.PrefixQuotas}
 }
 
-// attach is node.Seams.StoreStarted. It passes on what a signal has changed during the start.
+// attach is node.Seams.StoreStarted. If a SIGHUP has changed the quotas before the store ran, attach passes them on.
 func (r *quotaReloader) attach(set func([]storeactor.PrefixQuota) error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.set = set
 	if !slices.Equal(r.current, r.started.node.PrefixQuotas) {
-		_ = set(r.current) // it fails only if the store has stopped
+		_ = set(r.current) // set fails only if the store has stopped
 	}
 }
 
@@ -67,7 +69,8 @@ func (r *quotaReloader) reload() {
 	r.log.Info().Stringer(flagPrefixQuotas, prefixQuotasValue{next}).Msg("reloaded the prefix quotas")
 }
 
-// read parses the file as a start would, and logs the warnings that this run has not had.
+// read parses the configuration file as a start would. It keeps and logs only the warnings that this process did not
+// already have at its start.
 func (r *quotaReloader) read() (*options, error) {
 	path := r.started.configFile
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // a pipe could block for ever

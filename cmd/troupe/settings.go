@@ -10,33 +10,35 @@ import (
 
 // setting is a value from the environment or the configuration file.
 type setting struct {
-	// origin is the variable or key, and flag the flag that it sets.
+	// origin is the name of the variable or key. flag is the name of the flag that it sets.
 	origin, flag string
 	apply        func(*flag.FlagSet, *options) error
-	// optional marks a setting that etcd ignores. It may be a leftover or belong to another program, so it is dropped
-	// rather than stop the start.
+	// optional marks a setting that etcd would ignore. Such a setting may be a leftover, or belong to another program. So
+	// if it would make the start fail, it is dropped with a warning.
 	optional bool
 }
 
-// group names the optional settings that depend on each other, and so are applied or dropped together.
+// group returns the name of the setting's group. The optional settings of one group depend on each other, so they are
+// applied or dropped together.
 func (s setting) group() string {
 	if section := tlsSectionOf(s.flag); section != "" {
 		return section
 	}
 	if isOld(s.flag) {
-		return "--" + strings.TrimSuffix(s.flag, "-persist") // which needs experimental-enable-lease-checkpoint
+		return "--" + strings.TrimSuffix(s.flag, "-persist") // the -persist flag needs experimental-enable-lease-checkpoint
 	}
 	word, _, _ := strings.Cut(s.flag, "-")
 	return word
 }
 
-// builder makes options from settings. It returns the options even with an error, for their warnings.
+// builder makes options from settings. It returns the options even with an error, so that their warnings can be shown.
 type builder func([]setting) (*options, error)
 
-// resolve builds the options without those groups of optional settings that would stop the start.
+// resolve builds the options from settings. If that fails, it drops the groups of optional settings that cause the
+// failure, and adds a warning for each. It returns an error if dropping does not help.
 func resolve(settings []setting, build builder) (*options, error) {
 	all, allErr := build(settings)
-	if allErr == nil || errors.Is(allErr, errWouldBootstrap) { // dropping is no remedy for that
+	if allErr == nil || errors.Is(allErr, errWouldBootstrap) { // without the setting, it would bootstrap all the same
 		return all, allErr
 	}
 	var groups []string

@@ -21,26 +21,31 @@ import (
 )
 
 const (
-	// exitPortInUse is the unit's RestartPreventExitStatus. Suppose that etcd has the ports. If the start were retried,
-	// troupe would take them during etcd's next restart, and serve etcd's clients from other data.
+	// exitPortInUse is the exit status that the systemd unit lists in RestartPreventExitStatus. Suppose that etcd is
+	// running on the same ports. If systemd kept restarting troupe, troupe would take the ports during etcd's next
+	// restart, and serve etcd's clients from different data.
 	exitPortInUse = 78
-	// exitOtherTimeline prevents a restart too. Only an operator can say which of two histories is the right one.
+	// exitOtherTimeline is for a member whose data belongs to another timeline than its peers' data. It also prevents a
+	// restart, because only an operator can decide which timeline is the right one.
 	exitOtherTimeline = exitPortInUse
-	// statusTimeout keeps a busy systemd from delaying the member, which repeats its status anyway.
+	// statusTimeout limits the write of a status, so that a busy systemd cannot delay the member. A lost status does no
+	// harm, because the member repeats it.
 	statusTimeout = 50 * time.Millisecond
-	// statusBytesMax leaves room in systemd's buffer of 4 KiB.
+	// statusBytesMax keeps a status well within systemd's buffer of 4 KiB.
 	statusBytesMax = 2048
 )
 
 // homePath matches a path that ProtectHome= hides.
 var homePath = regexp.MustCompile(`(^|[\s"=])/(home|root|run/user)([/\s:"]|$)`)
 
-// systemd is the service manager. Its methods do nothing for a process that runs without one.
+// systemd is the connection to the service manager. If the process does not run under systemd, socket is empty, and the
+// methods send and add nothing.
 type systemd struct{ socket string }
 
 func findSystemd() systemd { return systemd{os.Getenv("NOTIFY_SOCKET")} }
 
-// showWaiting puts the reason into `systemctl status`. It ignores failures, because the log has the reason too.
+// showWaiting makes `systemctl status` show why the member does not serve yet. It ignores failures, because the log has
+// the reason too.
 func (s systemd) showWaiting(reason string) {
 	if s.socket == "" {
 		return
@@ -56,14 +61,17 @@ func (s systemd) showWaiting(reason string) {
 	_, _ = conn.Write([]byte("STATUS=" + line))
 }
 
-// mayDisplaceEtcd is false for a member with data on a machine without etcd. A port in use is then rightly its own.
+// mayDisplaceEtcd reports whether a port that is in use could belong to an etcd that this member must not replace. It
+// returns false only if the member has data and no etcd is in PATH. The port is then rightly this member's, and systemd
+// may retry the start.
 func mayDisplaceEtcd(dataDir string) bool {
 	_, noData := os.Stat(filepath.Join(dataDir, "member", "snap", "db"))
 	_, noEtcd := exec.LookPath("etcd")
 	return noData != nil || noEtcd == nil
 }
 
-// exitStatus returns the status for a member that has failed. displaces is mayDisplaceEtcd from before its start.
+// exitStatus returns the exit status for a member that has failed with err. displaces is the result of mayDisplaceEtcd
+// from before the member's start.
 func (s systemd) exitStatus(err error, displaces bool) int {
 	finding, _ := proto.FindingOf(err)
 	if finding.Kind == proto.OtherTimeline || errors.Is(err, raftactor.ErrUnknownLeader) {
@@ -75,7 +83,8 @@ func (s systemd) exitStatus(err error, displaces bool) int {
 	return exitFailure
 }
 
-// explain adds the setting of the unit that can cause err. It reads the text, because libraries do not always wrap.
+// explain adds a hint to err if a sandboxing setting of the systemd unit may have caused it. It searches the error's
+// text, because libraries do not always wrap the errno.
 func (s systemd) explain(err error) error {
 	if s.socket == "" {
 		return err
@@ -92,8 +101,8 @@ func (s systemd) explain(err error) error {
 	return err
 }
 
-// checkBackupDirs warns of directories that the service cannot write. Those do not stop the start, so explain would
-// never see their errors.
+// checkBackupDirs warns of backup directories that the systemd service cannot write to. Such a directory does not stop
+// the start, so its error would otherwise never get the hint from explain.
 func (s systemd) checkBackupDirs(o *options, warn func(error)) {
 	for _, dir := range []string{o.node.Backup.Dir, strings.TrimPrefix(o.node.Archive.URL, "file://")} {
 		if s.socket == "" || !filepath.IsAbs(dir) {

@@ -11,8 +11,10 @@ import (
 	"troupe/cmd/node"
 )
 
-// keepUsedDirs handles a member that ran while a key such as Data-dir was ignored for its case. Its files are where
-// the lower-case keys alone lead, and it must not start again empty or with older data.
+// keepUsedDirs keeps a member on the directories that it has been using. Keys of the configuration file are read
+// regardless of their case, but an earlier release ignored a key such as Data-dir. A member that has run with that
+// release has its files in the directories that the lower-case keys alone select. If it followed Data-dir, it would
+// start empty or with older data.
 func keepUsedDirs(keys map[string]json.RawMessage, o *options) {
 	lower := func(key string) (value string) {
 		_ = json.Unmarshal(keys[key], &value)
@@ -41,7 +43,7 @@ func holdsMember(dir string) bool {
 	return !errors.Is(err, os.ErrNotExist)
 }
 
-// holdsWAL is true for a directory that cannot be read, too.
+// holdsWAL reports whether dir contains a WAL file. It also returns true if dir exists but cannot be read.
 func holdsWAL(dir string) bool {
 	entries, err := os.ReadDir(dir)
 	for _, entry := range entries {
@@ -52,7 +54,7 @@ func holdsWAL(dir string) bool {
 	return err != nil && !errors.Is(err, os.ErrNotExist)
 }
 
-// lastWrite is when the database in a data directory was changed, or zero.
+// lastWrite returns when the database in a data directory was last modified, or the zero time if there is none.
 func lastWrite(dir string) time.Time {
 	info, err := os.Stat(filepath.Join(dir, "member", "snap", "db"))
 	if err != nil {
