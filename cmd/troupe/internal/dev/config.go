@@ -27,7 +27,7 @@ type Config struct {
 	DataDir string
 	// Restore is the path of a backup or of a stopped member's data directory to start from, or empty.
 	Restore string
-	// NoAuth turns authentication off in what is restored.
+	// NoAuth turns authentication off in the restored data.
 	NoAuth bool
 	// MemberFlags are passed to every member.
 	MemberFlags []string
@@ -74,7 +74,8 @@ func (c Config) Flags(i int) []string {
 	}, c.MemberFlags)
 }
 
-// checkPorts finds a busy port before any member starts and sends requests to whatever listens there.
+// checkPorts returns an error if one of the cluster's ports is in use. It runs before any member starts, because the
+// members would send their requests to whatever program listens there.
 func (c Config) checkPorts() error {
 	for offset := range 2 * c.Members {
 		listener, err := net.Listen("tcp", c.address(offset))
@@ -87,13 +88,14 @@ func (c Config) checkPorts() error {
 	return nil
 }
 
-// layout is what cannot change between runs, because the members store each other's peer URLs.
+// layout holds the settings that cannot change between two runs on the same data, because the members store each
+// other's peer URLs.
 type layout struct {
 	Members  int `json:"members"`
 	BasePort int `json:"base-port"`
 }
 
-// prepareDataDir records the layout in a new data directory, or checks that an existing one has the same.
+// prepareDataDir records the layout in a new data directory, or checks that an existing directory has the same layout.
 func (c Config) prepareDataDir() error {
 	path, want := filepath.Join(c.DataDir, "cluster.json"), layout{c.Members, c.BasePort}
 	text, err := os.ReadFile(path)
@@ -119,7 +121,7 @@ func (l layout) create(path string) error {
 	if _, err := os.Stat(filepath.Join(dir, "member")); err == nil {
 		return errors.New("it is the data directory of a single member; choose another directory")
 	}
-	text, _ := json.Marshal(l) // it holds two numbers
+	text, _ := json.Marshal(l) // two numbers always encode
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}

@@ -11,13 +11,15 @@ import (
 	"time"
 )
 
-// MemberVariable is set for the members. They are meant to begin empty once their data is deleted.
+// MemberVariable is an environment variable that is set for the members of `troupe dev`. Such members are meant to
+// bootstrap an empty cluster once their data is deleted, so they do not report that as a risk in their metrics.
 const MemberVariable = "IN_TROUPE_DEV"
 
 const (
 	probeTimeout = time.Second
 	logTailBytes = 4096
-	// reportPause is how long a member may take to start before its reason is printed, and separates two such lines.
+	// reportPause is how long a member may take to start before the supervisor prints why it is not ready. It is also the
+	// least time between two such lines.
 	reportPause    = 5 * time.Second
 	reasonBytesMax = 4096
 )
@@ -28,8 +30,9 @@ type member struct {
 	flags                             []string
 
 	cmd   *exec.Cmd // nil while the member is down
-	ready bool      // the current process has served a linearizable read
-	// waitsFor is the last reason that the process has given for not being ready, and reported the last one printed.
+	ready bool      // true once the current process has served a linearizable read
+	// waitsFor is the last reason that the process has given for not being ready. reported is the last reason that was
+	// printed.
 	waitsFor, reported string
 	reportAt           time.Time
 }
@@ -66,8 +69,9 @@ func (m *member) start(environ []string, exited chan<- *member) error {
 	return nil
 }
 
-// serves reports whether the member can serve a linearizable read. Unlike /health, this check ignores alarms: a
-// cluster has to start for its alarm to be cleared. It notes the reason of a refusal.
+// serves reports whether the member can serve a linearizable read. If the member responds that it cannot, serves stores
+// the reason in m.waitsFor. Unlike /health, this check ignores alarms, because a cluster has to start before its alarm
+// can be cleared.
 func (m *member) serves(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -91,7 +95,7 @@ func (m *member) serves(ctx context.Context) bool {
 	return false
 }
 
-// reportWait prints what a member waits for that is slow to start, unless that has been printed already.
+// reportWait prints why a slowly starting member is not ready, unless the same reason has just been printed.
 func (m *member) reportWait(out io.Writer) {
 	if m.waitsFor == m.reported || time.Now().Before(m.reportAt) {
 		return
@@ -101,7 +105,8 @@ func (m *member) reportWait(out io.Writer) {
 	m.reportAt = time.Now().Add(reportPause)
 }
 
-// lastLogLine returns the line in which a failed member says why, or the reason that it cannot be read.
+// lastLogLine returns the last line of the member's log, which has the error of a failed member. If the log cannot be
+// read, it returns the text of that error.
 func (m *member) lastLogLine() string {
 	log, err := os.Open(m.logPath)
 	if err != nil {

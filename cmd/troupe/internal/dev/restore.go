@@ -11,16 +11,17 @@ import (
 	"troupe/cmd/internal/backup/snapshotfile"
 )
 
-// restoreBump keeps the revision from going back for clients that outlive the old cluster.
+// restoreBump is added to the revision by a restore, so that clients of the old cluster never see the revision go back.
 const restoreBump = 1_000_000_000
 
-// restore creates the data directories of all members from the backup, or of none.
+// restore creates the data directories of all members from the backup. If one fails, it removes those already created.
 func (c Config) restore(ctx context.Context, out io.Writer) error {
 	if err := snapshotfile.RequireEmpty(c.DataDir); err != nil {
 		return err
 	}
 	source := c.Restore
-	// A token of its own keeps out a member that starts without the restored data.
+	// A separate token gives the restored cluster other IDs, so a member that starts without the restored data cannot
+	// join.
 	o := snapshotfile.RestoreOptions{InitialCluster: c.initialCluster(), Token: "troupe-dev-restored",
 		BumpRevision: restoreBump, NoAuth: c.NoAuth}
 	if info, err := os.Stat(source); err == nil && info.IsDir() {

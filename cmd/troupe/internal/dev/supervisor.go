@@ -28,11 +28,12 @@ type supervisor struct {
 	environ []string
 	out     io.Writer
 	exited  chan *member
-	started bool // the cluster has been announced as ready
+	started bool // true once the cluster has been announced as ready
 }
 
-// Run starts a valid cluster, with environ as the members' whole environment, and reports on it to out until ctx ends.
-// A member that exits stays down until this process receives SIGUSR1. No member is running when Run returns.
+// Run starts the cluster that c describes, and prints its progress to out until ctx ends. c must have passed Validate.
+// environ is the members' whole environment. A member that exits stays down until this process receives SIGUSR1. No
+// member is running when Run returns.
 func Run(ctx context.Context, c Config, environ []string, out io.Writer) error {
 	if err := c.checkPorts(); err != nil {
 		return err
@@ -116,7 +117,7 @@ func (s *supervisor) recordExit(m *member) {
 	m.cmd = nil
 }
 
-// probe checks the members that have not served yet, and announces the cluster once all running members have.
+// probe checks the members that are not ready yet. It announces the cluster once all running members are ready.
 func (s *supervisor) probe(ctx context.Context) {
 	all := true
 	for _, m := range s.running() {
@@ -146,7 +147,7 @@ func (s *supervisor) announce() {
 		fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%s\n", m.name, m.cmd.Process.Pid, m.clientURL, m.peerURL, m.logPath)
 		endpoints = append(endpoints, m.clientURL)
 	}
-	_ = table.Flush() // nobody is left to tell if the output is closed
+	_ = table.Flush() // if the output is closed, the error cannot be reported either
 	fmt.Fprintf(s.out, `
 Debug page: %s/debug/cluster
 Try:        troupectl --endpoints=%s status
