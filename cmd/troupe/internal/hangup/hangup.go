@@ -11,8 +11,8 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// Handler reopens the log files, and reloads the TLS files and the prefix quotas, at each SIGHUP except that of a
-// closed terminal.
+// Handler handles SIGHUP: it reopens the log files, and reloads the TLS files and the prefix quotas. A SIGHUP that
+// comes from a closed terminal stops the member instead.
 type Handler struct {
 	log          zerolog.Logger
 	reopenLog    func() error
@@ -21,7 +21,8 @@ type Handler struct {
 	signals      chan os.Signal
 }
 
-// Start handles the signal until Stop. It calls shutDown when the terminal closes, unless the process runs under nohup.
+// Start returns a Handler that handles SIGHUP until Stop is called. The Handler calls shutDown when the controlling
+// terminal closes, unless the process runs under nohup.
 func Start(log zerolog.Logger, reopenLog func() error, reloadQuotas, shutDown func()) *Handler {
 	h := &Handler{log: log, reopenLog: reopenLog, reloadQuotas: reloadQuotas, signals: make(chan os.Signal, 1)}
 	var polls <-chan time.Time
@@ -33,7 +34,7 @@ func Start(log zerolog.Logger, reopenLog func() error, reloadQuotas, shutDown fu
 	return h
 }
 
-// run returns at Stop or after a hangup. polls is nil if there is no terminal to watch.
+// run handles signals until Stop is called or the terminal has closed. polls is nil if there is no terminal to watch.
 func (h *Handler) run(polls <-chan time.Time, shutDown func()) {
 	var tty terminal
 	for {
@@ -61,10 +62,11 @@ func (h *Handler) run(polls <-chan time.Time, shutDown func()) {
 	}
 }
 
-// TLSLoaded is node.Seams.TLSLoaded.
+// TLSLoaded is node.Seams.TLSLoaded. It registers the function that reloads the TLS files.
 func (h *Handler) TLSLoaded(reload func()) { h.reloadTLS.Store(&reload) }
 
-// Stop leaves the signal ignored, so that it cannot cut off the last log lines.
+// Stop ends the handling of SIGHUP. It leaves the signal ignored, so that a late SIGHUP cannot kill the process before
+// the last log lines are written.
 func (h *Handler) Stop() {
 	signal.Ignore(syscall.SIGHUP)
 	signal.Stop(h.signals)

@@ -5,14 +5,14 @@ import (
 	"sync"
 )
 
-// LogFile appends to a file that somebody else rotates. It is safe for concurrent use.
+// LogFile appends to a log file that another program, such as logrotate, rotates. It is safe for concurrent use.
 type LogFile struct {
 	path string
 	mu   sync.Mutex
 	file *os.File
 }
 
-// NewLogFile takes over an open file.
+// NewLogFile returns a LogFile that takes ownership of an open file.
 func NewLogFile(file *os.File) *LogFile { return &LogFile{path: file.Name(), file: file} }
 
 // Write implements io.Writer.
@@ -22,7 +22,8 @@ func (l *LogFile) Write(line []byte) (int, error) {
 	return l.file.Write(line)
 }
 
-// Reopen continues in the file that is now at the path. After an error, the previous one stays in use.
+// Reopen opens the path again, and sends further writes to the file that is there. After an error, the previous file
+// stays in use.
 func (l *LogFile) Reopen() error {
 	if info, err := os.Stat(l.path); err == nil && info.Mode()&os.ModeNamedPipe != 0 {
 		return nil // nobody rotates a pipe, and opening it could block
@@ -33,7 +34,7 @@ func (l *LogFile) Reopen() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_ = l.file.Close() // its writes have been checked
+	_ = l.file.Close() // Write has already reported any error of writing
 	l.file = next
 	return nil
 }
