@@ -10,10 +10,12 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-// memoryShare is the part of a container's memory limit that Go may use. The rest is for the database's pages.
+// memoryShare is the fraction of a container's memory limit that the Go runtime may use. The rest is left for the pages
+// of database files.
 const memoryShare = 0.8
 
-// limitMemory makes the collector run before the container's limit is reached. A lower GOMEMLIMIT stays in force.
+// limitMemory sets Go's memory limit, so that the garbage collector runs before the container's limit is reached. A
+// lower GOMEMLIMIT stays in force.
 func limitMemory() {
 	container, err := memlimit.FromCgroup()
 	usable := float64(container) * memoryShare
@@ -22,11 +24,12 @@ func limitMemory() {
 	}
 }
 
-// sleepCommand is the chart's preStop hook. The image has no sleep, and Kubernetes has its own only since 1.30.
+// sleepCommand returns a hidden command that the Helm chart uses as its preStop hook. The image has no sleep program,
+// and Kubernetes has a built-in sleep action only since 1.30.
 func sleepCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "sleep DURATION", Short: "Wait, for example for 5s", Args: cli.Args(1, 1), Hidden: true,
-		PersistentPreRun: func(*cobra.Command, []string) {}, // it connects to nothing
+		PersistentPreRun: func(*cobra.Command, []string) {}, // skip the root command's setup; sleep needs no cluster
 		RunE: func(cmd *cobra.Command, args []string) error {
 			duration, err := time.ParseDuration(args[0])
 			if err != nil {

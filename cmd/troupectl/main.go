@@ -80,8 +80,8 @@ func newRoot() (*cobra.Command, *cli.Env) {
 	return root, e
 }
 
-// silenceGRPC drops gRPC's own log unless a variable asks for it. It reports harmless things as errors, such as that
-// etcd's grpc-proxy has no health service.
+// silenceGRPC discards gRPC's own log, unless an environment variable asks for that log. gRPC logs harmless things as
+// errors, for example that etcd's grpc-proxy has no health service.
 func silenceGRPC() {
 	if os.Getenv("GRPC_GO_LOG_SEVERITY_LEVEL") == "" && os.Getenv("ETCD_CLIENT_DEBUG") == "" {
 		grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard))
