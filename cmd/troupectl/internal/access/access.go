@@ -1,7 +1,7 @@
-// Package access says who may read or write a key or a range, for troupectl who-can and the console.
+// Package access works out who may read or write a key or a range, for `troupectl who-can` and the console.
 //
-// The API has no such call. So the package reads all users and roles, and applies the members' rules to them. The
-// permissions of a user's roles add up, and the role root may do everything, whatever its permissions say.
+// etcd's API has no call for that. So the package reads all users and roles, and applies the same rules as the members
+// do. The permissions of a user's roles add up, and the role root may do everything, whatever its permissions are.
 package access
 
 import (
@@ -17,12 +17,13 @@ import (
 
 const rootRole = "root"
 
-// Report is the answer for one key or range. It is also the JSON of who-can.
+// Report lists who has access to one key or range. It is also the JSON output of `troupectl who-can`.
 type Report struct {
 	Keys
-	// AuthEnabled is false if everybody may do everything. Users and Roles then say what would apply with it.
+	// AuthEnabled is false if authentication is off, so that everybody may do everything. Users and Roles then describe
+	// the access that would apply if it were on.
 	AuthEnabled bool `json:"auth_enabled"`
-	// Users and Roles are those with any access, sorted by name.
+	// Users and Roles are the users and roles that have any access to the keys, sorted by name.
 	Users []User `json:"users"`
 	Roles []Role `json:"roles"`
 }
@@ -33,26 +34,26 @@ type Keys struct {
 	RangeEnd []byte `json:"range_end,omitempty"`
 }
 
-// Rights says how much of the keys somebody may read and write.
+// Rights describes how much of a key range a user or role may read, and how much it may write.
 type Rights struct {
 	Read  Extent `json:"read"`
 	Write Extent `json:"write"`
 }
 
-// User has the sum of its roles' rights.
+// User is a user with access to the keys. Its Rights are the sum of the rights of its roles.
 type User struct {
 	Name string `json:"name"`
 	Rights
-	// Roles are those that give it some access.
+	// Roles are those of the user's roles that give it some access to the keys.
 	Roles []string `json:"roles"`
 }
 
-// Role may have no Users.
+// Role is a role with access to the keys. Users, which may be empty, are the users that have the role.
 type Role struct {
 	Name string `json:"name"`
 	Rights
 	Users []string `json:"users"`
-	// Permissions are those that reach some of the keys.
+	// Permissions are those of the role's permissions that cover some of the keys.
 	Permissions []Permission `json:"permissions"`
 }
 
@@ -81,7 +82,7 @@ func (p policy) report(wanted Keys) Report {
 	for name, granted := range p.roles {
 		reaching[name] = wanted.reachedBy(granted)
 	}
-	reaching[rootRole] = wanted.reachedBy([]*authpb.Permission{everything}) // it can be granted without being created
+	reaching[rootRole] = wanted.reachedBy([]*authpb.Permission{everything}) // root can be granted without being created
 	holders := map[string][]string{}
 	for name, roles := range p.users {
 		user := User{Name: name}
@@ -112,10 +113,10 @@ func (p policy) report(wanted Keys) Report {
 	return r
 }
 
-// reachedBy returns the permissions that cover some of the keys.
+// reachedBy returns the permissions in granted that cover at least one key of k.
 func (k Keys) reachedBy(granted []*authpb.Permission) (reaching []Permission) {
 	for _, g := range granted {
-		name, known := authpb.Permission_Type_name[int32(g.PermType)] // etcd stores any number, which grants nothing
+		name, known := authpb.Permission_Type_name[int32(g.PermType)] // etcd stores unknown types, which grant nothing
 		p := Permission{Type: strings.ToLower(name), Key: g.Key, RangeEnd: g.RangeEnd}
 		p.Covers = k.coveredBy([]Keys{p.Keys})
 		if known && p.Covers != None {
@@ -138,10 +139,10 @@ func (k Keys) rights(permissions []Permission) Rights {
 	return Rights{Read: k.coveredBy(readable), Write: k.coveredBy(writable)}
 }
 
-// Single reports whether this is one key, which nobody can have a part of.
+// Single reports whether k is one key, and not a range. Access to one key is never partial.
 func (k Keys) Single() bool { return len(k.RangeEnd) == 0 }
 
-// Text describes the keys in words. It escapes nothing.
+// Text describes the keys in words, such as "prefix /a/". It does not escape special characters.
 func (k Keys) Text() string {
 	key := string(k.Key)
 	end := string(k.RangeEnd)
@@ -158,7 +159,7 @@ func (k Keys) Text() string {
 	return "from " + key + " up to " + end
 }
 
-// Word is how a table shows an extent of these keys.
+// Word returns the word that a table shows for the extent e of these keys: "no", "yes", "part" or "all".
 func (k Keys) Word(e Extent) string {
 	switch {
 	case e == None:

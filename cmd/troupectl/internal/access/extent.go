@@ -7,18 +7,18 @@ import (
 	"troupe/cmd/troupectl/internal/listing"
 )
 
-// Extent says how much of a range is covered. It counts all possible keys, not only those that exist, as the members
-// do: they refuse a request for a range unless the user may use All of it.
+// Extent is how much of a key range some permissions cover. Like the members, it counts all possible keys, not only
+// those that exist. A member rejects a request for a range unless the user's permissions cover All of the range.
 type Extent string
 
-// A single key is covered by All or None.
+// The extents. For a single key, the extent is always None or All.
 const (
 	None Extent = "none"
 	Part Extent = "part"
 	All  Extent = "all"
 )
 
-// end returns the lowest key behind the keys, or nil if there is none.
+// end returns the exclusive end of k, which is the lowest key above k. It returns nil if k has no upper bound.
 func (k Keys) end() []byte {
 	switch string(k.RangeEnd) {
 	case "":
@@ -29,17 +29,17 @@ func (k Keys) end() []byte {
 	return k.RangeEnd
 }
 
-// endsAfter reports whether a key lies before the end of the keys.
+// endsAfter reports whether key is below the end of k.
 func (k Keys) endsAfter(key []byte) bool {
 	end := k.end()
 	return end == nil || bytes.Compare(key, end) < 0
 }
 
-// Empty reports whether the range holds no key. Old versions of etcd stored such permissions, also ones that begin
-// with the empty key, and they grant nothing.
+// Empty reports whether the range contains no key, or begins with the empty key. Old versions of etcd stored
+// permissions with such ranges, and they grant nothing.
 func (k Keys) Empty() bool { return len(k.Key) == 0 || !k.endsAfter(k.Key) }
 
-// coveredBy returns how much of the keys the ranges cover together.
+// coveredBy returns how much of k the given ranges cover together.
 func (k Keys) coveredBy(ranges []Keys) Extent {
 	overlapping := slices.DeleteFunc(slices.Clone(ranges), func(r Keys) bool {
 		return r.Empty() || !r.endsAfter(k.Key) || !k.endsAfter(r.Key)

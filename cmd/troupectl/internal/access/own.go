@@ -12,15 +12,16 @@ import (
 	"troupe/cmd/troupectl/internal/listing"
 )
 
-// Own is what the caller may do. It only decides what to offer, since the members enforce the permissions. The zero
-// value offers everything.
+// Own describes what the logged-in user may do. It is used only to decide which actions to offer, because the members
+// enforce the permissions. The zero value permits everything.
 type Own struct {
 	known, limited bool
 	granted        []*authpb.Permission
 }
 
-// FindOwn reads the roles of the user that the client is logged in as. Unlike Find, it needs no root role. The user
-// is empty for a simple token, or without a login. The result is then Known only while authentication is off.
+// FindOwn reads the permissions of user, the name under which the client is logged in. Unlike Find, it does not need
+// the root role. user is empty if the client is not logged in, or has only a simple token. With an empty user, the
+// result is Known only if authentication is off.
 func FindOwn(ctx context.Context, auth clientv3.Auth, user string) (Own, error) {
 	status, err := auth.AuthStatus(ctx)
 	switch {
@@ -28,7 +29,7 @@ func FindOwn(ctx context.Context, auth clientv3.Auth, user string) (Own, error) 
 		return Own{known: true}, nil
 	case user == "":
 		return Own{}, nil
-	case errors.Is(err, rpctypes.ErrPermissionDenied): // authentication is on, and some releases tell only root
+	case errors.Is(err, rpctypes.ErrPermissionDenied): // authentication is on; some releases show the status only to root
 	case err != nil:
 		return Own{}, err
 	}
@@ -43,7 +44,7 @@ func FindOwn(ctx context.Context, auth clientv3.Auth, user string) (Own, error) 
 // Known reports whether the rights have been read, rather than assumed.
 func (o Own) Known() bool { return o.known }
 
-// Admin reports whether the caller may do what takes the root role.
+// Admin reports whether the caller may do the things that require the root role.
 func (o Own) Admin() bool { return !o.limited }
 
 // On returns the caller's rights on some keys.
@@ -54,5 +55,5 @@ func (o Own) On(keys Keys) Rights {
 	return keys.rights(keys.reachedBy(o.granted))
 }
 
-// Overlaps reports whether the two have a key in common.
+// Overlaps reports whether k and other have a key in common.
 func (k Keys) Overlaps(other Keys) bool { return k.coveredBy([]Keys{other}) != None }

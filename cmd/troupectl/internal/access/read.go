@@ -12,17 +12,18 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// readsAtOnce lets etcd, which passes each of these reads through its log, sync several of them together.
+// readsAtOnce is how many users or roles are read concurrently. etcd passes each such read through its raft log, so
+// concurrent reads can share one disk sync.
 const readsAtOnce = 16
 
-// ErrNotRoot means that the members do not show the users and roles to this user.
+// ErrNotRoot means that the caller lacks the root role, so the members refuse to list the users and roles.
 var ErrNotRoot = errors.New("your user may not see the users and roles, which takes the root role")
 
-// Find reads the users and roles, and says who may use the keys. timeout limits each request. The reads are not one
-// snapshot: a user or a role that is deleted meanwhile is left out.
+// Find reads all users and roles, and reports who may access keys. timeout limits each request. The reads are not one
+// consistent snapshot: a user or a role that is deleted meanwhile is left out.
 func Find(ctx context.Context, auth clientv3.Auth, timeout time.Duration, keys Keys) (Report, error) {
 	p, err := reader{auth, timeout}.policy(ctx)
-	// The name in a certificate need not be that of a user.
+	// ErrUserNotFound occurs if the common name in the client's certificate is not the name of any user.
 	if errors.Is(err, rpctypes.ErrPermissionDenied) || errors.Is(err, rpctypes.ErrUserNotFound) {
 		return Report{}, ErrNotRoot
 	}
@@ -88,7 +89,8 @@ func within[T clientv3.AuthStatusResponse | clientv3.AuthUserListResponse | clie
 	return call(ctx)
 }
 
-// getEach leaves out the names that fail with the error deleted.
+// getEach calls get for all names concurrently, and returns the results by name. It leaves out a name for which get
+// returns the error deleted.
 func getEach[T string | *authpb.Permission](ctx context.Context, timeout time.Duration, names []string,
 	get func(context.Context, string) ([]T, error), deleted error,
 ) (map[string][]T, error) {
