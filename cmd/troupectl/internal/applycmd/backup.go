@@ -12,11 +12,13 @@ import (
 	"troupe/cmd/troupectl/internal/planner"
 )
 
-// testBackup shows that the user troupe can write the backup's directory on each host, and that the hosts share it. It
-// returns what is wrong, by address. With claim, it first gives an empty directory to that user.
+// testBackup checks that the system user troupe can write to the backup's directory on each host, and that all hosts
+// share that directory. It returns the problems by host address. If claim is set and the directory is empty, it first
+// makes the user troupe its owner.
 //
-// A mount point without its mount passes every check on a single host. So each host writes a file, and reads those of
-// the others. The files are as private as the backup's, so the reading also fails if the user's ID differs.
+// A mount point whose share is not mounted would pass any check on a single host. So each host writes a file, and then
+// reads the files of the other hosts. These files are readable only by their owner, like the backup's files. The test
+// therefore also fails if the user's ID differs between the hosts.
 func (r *run) testBackup(ctx context.Context, all []planner.Host, claim bool) map[string]string {
 	byDir := map[string][]planner.Host{}
 	for _, h := range all {
@@ -38,10 +40,12 @@ func (r *run) testBackup(ctx context.Context, all []planner.Host, claim bool) ma
 	return faults
 }
 
-// claimBackup may fail, because a failing backup must not hold back a start. The test of the directory reports it.
+// claimBackup makes the user troupe the owner of the backup's directory, if that is empty. It ignores errors, because a
+// failing backup must not keep a member from starting. testBackup reports the problem instead.
 func (h *host) claimBackup(ctx context.Context, dir string) { _ = h.do(ctx, "backup_claim", dir) }
 
-// exchangeFiles returns a fault, or "", for each host. The files have new names, so that no cache answers for a share.
+// exchangeFiles makes each host write a file into dir, and read the files of the others. It returns a problem, or "",
+// for each host. The files get random names, so that a read cannot be served from a host's cache of the share.
 func (r *run) exchangeFiles(ctx context.Context, dir string, sharing []planner.Host) []string {
 	const remedy = "Mount the same share there on all hosts, and let the user troupe own it, with the same user ID " +
 		"everywhere"
@@ -71,12 +75,13 @@ func (r *run) exchangeFiles(ctx context.Context, dir string, sharing []planner.H
 		}
 	})
 	inParallel(sharing, func(_ int, h planner.Host) {
-		_ = r.hosts[h.Address].do(context.WithoutCancel(ctx), "backup_clean", dir) // the next test removes what is left
+		_ = r.hosts[h.Address].do(context.WithoutCancel(ctx), "backup_clean", dir) // the next test removes any leftovers
 	})
 	return faults
 }
 
-// listBucket reports whether the backup's bucket has anything, as read from this machine with the directory's keys.
+// listBucket reports whether the backup's bucket contains any object. It reads the bucket from this machine, with the
+// credentials in the cluster directory.
 func (r *run) listBucket(ctx context.Context) (used bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
@@ -87,8 +92,9 @@ func (r *run) listBucket(ctx context.Context) (used bool, _ error) {
 	return used, err
 }
 
-// inspectBucket says why the backup's bucket is not known to be empty. One that only the hosts' roles can read is left
-// to the members, which ask it before they found.
+// inspectBucket checks that the backup's bucket is empty before a bootstrap. It returns a message if the bucket is not
+// empty or cannot be read, and "" otherwise. If the cluster directory has no credentials, because the hosts use their
+// cloud roles, it skips the check. The members also check the bucket before they bootstrap a cluster.
 func (r *run) inspectBucket(ctx context.Context) string {
 	if r.dir.BackupCredentials() == "" {
 		return ""
@@ -104,12 +110,13 @@ func (r *run) inspectBucket(ctx context.Context) string {
 	return ""
 }
 
-// refusedKeys matches the errors that blame the keys themselves. Any other may concern only this machine, which need
-// not be allowed to reach the bucket.
+// refusedKeys matches the S3 errors which mean that the access keys themselves are wrong. Any other error may affect
+// only this machine, which need not be allowed to reach the bucket.
 var refusedKeys = regexp.MustCompile(`InvalidAccessKeyId|SignatureDoesNotMatch|ExpiredToken|InvalidToken`)
 
-// checkBucketKeys tries keys or a bucket that are new to a running member, once in a run. An idle member would notice
-// wrong keys only long after the run has ended.
+// checkBucketKeys tests the bucket's access keys if a member that has data is about to get new keys or a new
+// backup-url. It returns a message if the bucket rejects the keys, and "" otherwise. The test runs once per run of
+// apply. Without it, an idle member would notice wrong keys only long after apply has ended.
 func (r *run) checkBucketKeys(ctx context.Context, all []planner.Host) string {
 	isNew := func(h planner.Host) bool {
 		otherKeys := h.Files[planner.BucketKeys].Digest != h.Want.Files[planner.BucketKeys].Digest

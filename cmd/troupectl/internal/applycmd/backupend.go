@@ -14,16 +14,17 @@ import (
 	"troupe/proto"
 )
 
-// backupEnd is how far the continuous backup reaches.
+// backupEnd describes where the continuous backup ends.
 type backupEnd struct {
-	// Backup is nil if there is no backup, or if nobody can read it.
+	// Backup is nil if there is no backup, or if neither this machine nor any host can read it.
 	*copies.Backup
-	// onlyOn is the address of the host that has read the backup, if this machine cannot.
+	// onlyOn is the address of the host that has read the backup, if this machine could not read it.
 	onlyOn string
 }
 
-// readBackupEnd asks the survivors' hosts if this machine cannot read the backup. That is usual for a directory, which
-// only root and the user troupe can read. cluster is 0 if it is unknown.
+// readBackupEnd finds where the continuous backup ends. If this machine cannot read the backup, it tries the survivors'
+// hosts. That is the usual case for a backup in a directory, which only root and the user troupe can read. cluster is
+// the survivors' cluster ID, or 0 if that is unknown.
 func (r *run) readBackupEnd(ctx context.Context, cluster proto.ClusterID, survivors []planner.Host) backupEnd {
 	if r.dir.BackupURL() == "" {
 		return backupEnd{}
@@ -49,7 +50,8 @@ func (r *run) readBackupEnd(ctx context.Context, cluster proto.ClusterID, surviv
 	return backupEnd{}
 }
 
-// backupEnd lists the backup with the member's own settings. A list needs no secret key.
+// backupEnd lists the continuous backup on the host, with the member's own settings, and returns where the backup ends.
+// Listing does not need the backup's secret key.
 func (h *host) backupEnd(ctx context.Context, s planner.Settings, cluster proto.ClusterID) (*copies.Backup, error) {
 	listed, err := h.call(ctx, nil, "backup_list", s.Text("backup-url"), s.Text("backup-credentials-file"))
 	if err != nil {
@@ -76,7 +78,8 @@ func (h *host) backupEnd(ctx context.Context, s planner.Settings, cluster proto.
 	return b, nil
 }
 
-// restoreInstead is the error of a recovery whose survivors are behind the backup.
+// restoreInstead returns the error for a recovery in which the continuous backup has later writes than any survivor.
+// The error tells the operator how to restore the backup instead.
 func (r *run) restoreInstead(b backupEnd) error {
 	where := ""
 	if b.onlyOn != "" {

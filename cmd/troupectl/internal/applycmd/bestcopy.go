@@ -22,18 +22,20 @@ import (
 	"troupe/storeactor"
 )
 
-// partBytes is how much of a file one call fetches. The host keeps a call's output in memory.
+// partBytes is how much of a file is fetched from a host in one call. It is limited because the host keeps a call's
+// whole output in memory.
 const partBytes = 16 << 20
 
 // candidate is a snapshot from which the cluster could continue.
 type candidate struct {
 	file string
-	// end is the last entry that it has applied, in the old cluster's log.
+	// end is the position, in the old cluster's log, of the last entry that the snapshot contains.
 	end      walmatch.Position
 	revision int64
 }
 
-// beats is false for a snapshot from before a restore, whose log may be longer, but whose revision is lower.
+// beats reports whether c has newer data than other. The revision counts first, and the log position only breaks a tie.
+// A snapshot from before a restore may have the longer log, but it has the lower revision, and must lose.
 func (c candidate) beats(other candidate) bool {
 	return c.revision > other.revision || c.revision == other.revision && c.end.Compare(other.end) > 0
 }
@@ -46,7 +48,8 @@ func (r *run) staleSnapshots() []string {
 	return names
 }
 
-// bestStale returns the furthest snapshot that this recovery has saved of a running member.
+// bestStale returns the newest of the stale snapshots, which this recovery has saved from the survivors that were still
+// running.
 func (r *run) bestStale() (best candidate, _ error) {
 	for _, file := range r.staleSnapshots() {
 		db, err := storeactor.InspectDatabase(file, "")
@@ -60,7 +63,8 @@ func (r *run) bestStale() (best candidate, _ error) {
 	return best, nil
 }
 
-// continueFromBest writes recovered.db, unless the backup or a salvage would give more.
+// continueFromBest finds the best copy of the data among the survivors' files and the stale snapshots, and writes it to
+// recovered.db. It fails with advice if the continuous backup has later writes, or if no copy is intact.
 func (r *run) continueFromBest(ctx context.Context, survivors []planner.Host) error {
 	stale, err := r.bestStale()
 	if err != nil {
@@ -94,7 +98,8 @@ func (r *run) continueFromBest(ctx context.Context, survivors []planner.Host) er
 			best = replayed
 		}
 	}
-	// At an equal revision, the backup may still have later changes of users and leases, if no WAL has outranked it.
+	// At an equal revision, the backup may still have later changes to users and leases, which do not raise the revision.
+	// So the backup then wins if data.Rank has compared it with the survivors' files, and has chosen none of those.
 	backupWins := backup.Backup != nil && (int64(backup.Revision) > best.revision ||
 		int64(backup.Revision) == best.revision && len(dirs) > 0 && ranking.Best.Database == "")
 	switch {
@@ -110,8 +115,9 @@ func (r *run) continueFromBest(ctx context.Context, survivors []planner.Host) er
 	return r.writeRecovered(ctx, best, best == stale)
 }
 
-// fetchCopies copies the survivors' data directories. If one has lost only its database, the stale snapshot takes that
-// place, so that the WAL can still bring it up to date.
+// fetchCopies copies the survivors' data directories to this machine, and returns the paths of the copies. If a
+// survivor has lost only its database, the stale snapshot is put in the database's place, so that the survivor's WAL
+// can still bring it up to date.
 func (r *run) fetchCopies(ctx context.Context, survivors []planner.Host, stale candidate) (dirs []string, _ error) {
 	if err := os.RemoveAll(r.recoveryFile("copies")); err != nil {
 		return nil, err
@@ -144,7 +150,7 @@ func copyWithoutChecksum(ctx context.Context, snapshot, to string) error {
 	return copyDatabase(ctx, snapshot, to, info.Size()-sha256.Size)
 }
 
-// fetchMember copies the folder member of a stopped member.
+// fetchMember copies the subdirectory member/ of a stopped member's data directory from the host to this machine.
 func (h *host) fetchMember(ctx context.Context, from, to string) error {
 	listing, err := h.call(ctx, nil, "member_files", from)
 	if err != nil {
@@ -184,8 +190,8 @@ func (h *host) fetch(ctx context.Context, file string, size int64, w io.Writer) 
 	return nil
 }
 
-// replay applies all entries of the chosen WAL to the chosen database. That includes the entries after the commit
-// index, because a follower hears of a commit only after the client.
+// replay applies all entries of the chosen WAL to the chosen database. That includes the entries after the WAL's commit
+// index, because a write can be acknowledged to its client before a follower learns that it is committed.
 func (r *run) replay(ctx context.Context, choice copies.Choice) (candidate, error) {
 	r.begin("applying the WAL")
 	const url = "https://127.0.0.1:2380"
@@ -196,7 +202,8 @@ func (r *run) replay(ctx context.Context, choice copies.Choice) (candidate, erro
 	return candidate{filepath.Join(restored.DataDir, "member/snap/db"), choice.End, restored.Revision}, err
 }
 
-// writeRecovered replaces the file of an earlier attempt, which no restore is using.
+// writeRecovered writes best to recovered.db as a snapshot. It replaces any such file from an earlier attempt at the
+// recovery, which is safe because no restore is using that file.
 func (r *run) writeRecovered(ctx context.Context, best candidate, hasChecksum bool) error {
 	if err := os.RemoveAll(r.recovered()); err != nil {
 		return err

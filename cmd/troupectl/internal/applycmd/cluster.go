@@ -28,22 +28,24 @@ import (
 	"troupe/proto/urltext"
 )
 
-// readTimeout bounds each question to a member, and changeTimeout each change.
+// readTimeout limits each read request to a member, and changeTimeout limits each request that changes something.
 const (
 	readTimeout   = 3 * time.Second
 	changeTimeout = 10 * time.Second
 )
 
-// errAgain means that the cluster may accept a change later, or has made it without saying so.
+// errAgain means that a change should be tried again. The cluster may accept it later, or may have made it without a
+// response. The text completes the phrase "waiting for".
 var errAgain = errors.New("the cluster to accept it")
 
-// cluster calls the members as root. Each call has a connection of its own, so none waits for a backoff.
+// cluster sends requests to the members as the user root. Each call opens its own connection, so no call waits for
+// gRPC's reconnect backoff after an earlier failure.
 type cluster struct {
 	tls *tls.Config
-	// fault says why there is no certificate.
+	// fault is the error from loading the client certificate or the login, or nil. Every call fails with it.
 	fault error
-	// The rest is for a cluster from etcd. plain means that its client URLs have no TLS. passwordPlace says where the
-	// user and the password come from.
+	// The remaining fields are for a cluster that was taken over from etcd. plain is true if its client URLs have no TLS.
+	// passwordPlace names, for messages, where user and password come from.
 	plain                         bool
 	user, password, passwordPlace string
 }
@@ -81,13 +83,13 @@ func (c cluster) connect(ctx context.Context, endpoint string, do func(*grpc.Cli
 	return do(conn)
 }
 
-// response is what one endpoint says.
+// response holds the status and the member list that one endpoint has returned.
 type response struct {
 	endpoint string
-	// status is nil if the member does not answer, and members if it gives no list.
+	// status is nil if the member is unreachable. members is nil if the member has returned no list.
 	status  *pb.StatusResponse
 	members []*pb.Member
-	// quorum means that members is from a linearizable read. Otherwise err says why not.
+	// quorum is true if members comes from a linearizable read. Otherwise err is the reason why that read has failed.
 	quorum bool
 	err    error
 }
@@ -117,7 +119,7 @@ func (c cluster) ask(ctx context.Context, endpoints []string) []response {
 	return responses
 }
 
-// best returns the answer with the newest list of members.
+// best returns the response with the most recent member list.
 func best(responses []response) response {
 	rank := func(a response) int {
 		if a.quorum {
@@ -130,7 +132,7 @@ func best(responses []response) response {
 	})
 }
 
-// summarize returns what the answers say of the whole cluster.
+// summarize combines the endpoints' responses into the planner's facts about the whole cluster.
 func summarize(responses []response) planner.Cluster {
 	c := planner.Cluster{Quorum: best(responses).quorum}
 	var ids []uint64
@@ -154,7 +156,7 @@ func summarize(responses []response) planner.Cluster {
 
 var wrapping = regexp.MustCompile(`^connection error: desc = "transport: (Error while dialing: dial tcp \S+ )?|"$`)
 
-// cause returns an error without gRPC's words around it.
+// cause returns the text of err without the wrapping that gRPC adds.
 func cause(err error) string { return wrapping.ReplaceAllString(status.Convert(err).Message(), "") }
 
 func (c cluster) ready(ctx context.Context, endpoint string, s service, settings planner.Settings) bool {
@@ -162,7 +164,8 @@ func (c cluster) ready(ctx context.Context, endpoint string, s service, settings
 	return err == nil
 }
 
-// isReady asks the program that has the host's member.
+// isReady reports whether the member on host h is ready. It uses the readiness check of etcd or of troupe, whichever
+// runs that member.
 func (c cluster) isReady(ctx context.Context, endpoint string, h planner.Host) bool {
 	if h.Etcd {
 		return c.ready(ctx, endpoint, etcdService, h.Want.EtcdSettings)
@@ -170,7 +173,8 @@ func (c cluster) isReady(ctx context.Context, endpoint string, h planner.Host) b
 	return c.ready(ctx, endpoint, troupeService, h.Config.Settings)
 }
 
-// get reads one of a member's pages, which listen-client-http-urls moves to a port of their own.
+// get fetches an HTTP page from a member. If the member has listen-client-http-urls, its pages are on that port instead
+// of the endpoint's.
 func (c cluster) get(ctx context.Context, endpoint string, settings planner.Settings, page string) ([]byte, error) {
 	first, _, _ := strings.Cut(settings.Text("listen-client-http-urls"), ",")
 	if own, err := urltext.Parse(first); err == nil && own.Port() != "" {
@@ -204,12 +208,13 @@ func (c cluster) hasUsers(ctx context.Context, endpoint string) (enabled bool) {
 	_ = c.call(ctx, endpoint, readTimeout, func(ctx context.Context, conn *grpc.ClientConn) error {
 		response, err := pb.NewAuthClient(conn).AuthStatus(ctx, &pb.AuthStatusRequest{})
 		enabled = response.GetEnabled()
-		return err // then they are turned on once more
+		return err // after an error, enabled is false, and apply may turn authentication on again
 	})
 	return enabled
 }
 
-// change makes a call that can be repeated. The errors of done mean that an earlier one has taken effect.
+// change makes a call that changes the cluster and is safe to repeat. An error that is listed in done counts as
+// success, because it means that an earlier call has taken effect. A temporary failure is wrapped in errAgain.
 func (c cluster) change(ctx context.Context, endpoint string, do func(context.Context, *grpc.ClientConn) error,
 	done ...error,
 ) error {
@@ -263,7 +268,8 @@ func (c cluster) remove(ctx context.Context, endpoint string, id uint64) error {
 	}, rpctypes.ErrMemberNotFound)
 }
 
-// handOver makes another member the leader, if the one at the endpoint is.
+// handOver transfers leadership to the member with the ID to. It does nothing if the member at endpoint is not the
+// leader.
 func (c cluster) handOver(ctx context.Context, endpoint string, to uint64) error {
 	return c.change(ctx, endpoint, func(ctx context.Context, conn *grpc.ClientConn) error {
 		_, err := pb.NewMaintenanceClient(conn).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: to})

@@ -1,5 +1,6 @@
-// Package applycmd implements troupectl apply. It reads the facts from the hosts and the cluster, asks the planner for
-// the next steps, carries those out, and reads again.
+// Package applycmd implements `troupectl apply`, which makes the hosts match the cluster directory that `troupectl
+// init` has created. It works in a loop: it reads the facts from the hosts and the cluster, asks package planner for
+// the next steps, and carries them out.
 package applycmd
 
 import (
@@ -21,7 +22,8 @@ import (
 	"troupe/cmd/troupectl/internal/planner"
 )
 
-// defaultTimeout exceeds the 90 s for which a restarted follower may wait for DNS.
+// defaultTimeout is the default of --timeout. It exceeds the 90 s for which a restarted follower may stay unready while
+// the other members still resolve its name to an old address.
 const defaultTimeout = 3 * time.Minute
 
 type options struct {
@@ -63,7 +65,8 @@ func Command(e *cli.Env) *cobra.Command {
 	f.BoolVar(&o.dryRun, "dry-run", false, "only print the plan")
 	f.BoolVar(&o.yes, "yes", false, "do not ask")
 	f.DurationVar(&o.timeout, "timeout", defaultTimeout, "time to wait for a member or a quorum")
-	cmd.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return o.check(cmd) } // reads no variables
+	// This replaces the root command's hook, so that apply does not read the ETCDCTL_* variables.
+	cmd.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return o.check(cmd) }
 	return cmd
 }
 
@@ -71,7 +74,7 @@ func (o *options) check(cmd *cobra.Command) (err error) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if cmd.InheritedFlags().Lookup(f.Name) != nil && f.Name != "write-out" {
 			err = fmt.Errorf("apply takes no --%s, because --dir says how to reach the cluster", f.Name)
-		} else if f.Value.String() == "" { // as from a script's unset variable
+		} else if f.Value.String() == "" { // as from an unset variable in a script
 			err = fmt.Errorf("--%s is empty", f.Name)
 		}
 	})
@@ -125,13 +128,15 @@ func (o *options) run(ctx context.Context, e *cli.Env) error {
 	if ctx.Err() != nil && len(r.report.Done) > 0 {
 		fmt.Fprintln(e.Err, "The plan is unfinished, and members may be stopped. Run the same command again.")
 	}
-	if err != nil { // the general remedies name flags that apply lacks, and would match words in a member's log
+	// AdvisedError suppresses troupectl's general hints. They name flags that apply does not have, and they could be
+	// triggered by words in a member's log that err quotes.
+	if err != nil {
 		err = cli.AdvisedError{Cause: err}
 	}
 	return errors.Join(err, cli.Print(e, r.report, func(io.Writer) {}))
 }
 
-// readInputs finds what is wrong with the directory, the package or the snapshot, before any host is contacted.
+// readInputs reads and checks the cluster directory, the package and the snapshot, before any host is contacted.
 func (r *run) readInputs(ctx context.Context) (err error) {
 	if r.dir.Local {
 		return fmt.Errorf("%s is from init --local, and has no hosts; follow %s", r.dir.Path, r.dir.Steps())

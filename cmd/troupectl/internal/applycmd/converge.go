@@ -18,31 +18,36 @@ import (
 
 const (
 	pollInterval = 300 * time.Millisecond
-	// attemptsMax is how often a run takes the same step. One that is due again has had no lasting effect.
+	// attemptsMax is how often one run of apply takes the same step. If the planner asks for the step yet again, the step
+	// has had no lasting effect, and the run fails.
 	attemptsMax = 2
 )
 
-// run is one call of apply.
+// run is the state of one invocation of `troupectl apply`.
 type run struct {
 	options
 	env       *cli.Env
 	dir       *clusterdir.Dir
 	flags     planner.Flags
 	debDigest string
-	// restoring describes the file of --restore.
+	// restoring describes the snapshot file that --restore names.
 	restoring snapshotfile.Info
-	// sent is the snapshot that the hosts get. It is that file, or a copy with other users once usersChosen.
+	// sent is the snapshot that is uploaded to the hosts. It is the file of --restore, or a copy with different users if
+	// chooseUsers has made one. usersChosen is true once chooseUsers has run.
 	sent        struct{ path, digest string }
 	usersChosen bool
-	// unseen names the revocations that --adopt could not complete. The run delivers them, and then fails.
+	// unseen is set if --adopt has found revocations that may be incomplete, because a lost copy of the cluster directory
+	// may have issued further certificates for the same names. The run delivers the revocations, and then fails with this
+	// error.
 	unseen error
-	// delivered is when the last files were delivered to running members.
+	// delivered is when files were last delivered to running members.
 	delivered time.Time
-	// id tells this run's locks from those of another run.
+	// id distinguishes this run's locks on the hosts from those of another run.
 	id string
-	// backupFaults has the results of the step TestBackup, by address. It is nil before that step.
+	// backupFaults has the problems that the step TestBackup has found, by host address. It is nil before that step.
 	backupFaults map[string]string
-	// wrongKeys says that the bucket has refused the directory's keys, once keysTried.
+	// wrongKeys is the message to show if the backup's bucket has rejected the access keys in the cluster directory.
+	// keysTried is true once those keys have been tested.
 	wrongKeys string
 	keysTried bool
 
@@ -50,19 +55,20 @@ type run struct {
 	cluster cluster
 	report  report
 
-	// confirmed has the steps that the administrator has agreed to, and attempts counts those that were taken.
+	// confirmed has the steps that the administrator has agreed to. attempts counts how often each step has been taken.
 	confirmed []consent
 	attempts  map[string]int
 
 	mu  sync.Mutex
 	out io.Writer
-	// activity is what the run has been doing or waiting for, and since when.
+	// activity describes what the run is doing or waiting for, and since is when that began.
 	activity string
 	since    time.Time
 	warned   []string
 }
 
-// consent is what the administrator agrees to in a step. Its place in the plan may change, as with the leader.
+// consent identifies a step that the administrator has agreed to. It does not include the step's position in the plan,
+// because the order may change, for example when another member becomes the leader.
 type consent struct {
 	kind         planner.Kind
 	address      string
@@ -71,7 +77,7 @@ type consent struct {
 
 func consentTo(s planner.Step) consent { return consent{s.Kind, s.Address, s.Outage, s.Keep} }
 
-// reach is the part of a run that contacts the hosts and the cluster.
+// reach performs the part of a run that contacts the hosts and the cluster.
 func (r *run) reach(ctx context.Context) error {
 	defer r.showProgress()()
 	r.cluster = clusterOf(r.dir)
@@ -84,10 +90,13 @@ func (r *run) reach(ctx context.Context) error {
 	if err := r.converge(ctx); err != nil || r.dryRun {
 		return err
 	}
-	return r.endRecovery() // of one that was given up, because the cluster has returned or was restored instead
+	// An earlier --recover may have been abandoned, because the cluster has come back or was restored instead. Rename the
+	// directory of its files, so that a later recovery does not use them.
+	return r.endRecovery()
 }
 
-// converge takes steps until there is none, and nothing more to wait for.
+// converge repeatedly reads the facts and takes the planner's next steps, until there are no steps left and nothing to
+// wait for.
 func (r *run) converge(ctx context.Context) error {
 	lastStep := time.Now()
 	for first := true; ; first = false {
@@ -110,14 +119,14 @@ func (r *run) converge(ctx context.Context) error {
 			if err := r.chooseUsers(ctx, f); err != nil {
 				return err
 			}
-			continue // the download may have taken long
+			continue // read the facts again, because chooseUsers may have spent long on a download
 		}
 		if r.dryRun {
 			return r.preview(f.World)
 		}
 		next := planner.Next(f.World)
 		if r.cluster.fault != nil {
-			next.Waiting = "" // it would not show
+			next.Waiting = "" // without access to the cluster, apply could never see the wait end
 		}
 		switch {
 		case slices.ContainsFunc(next.Steps, r.unconfirmed):
@@ -143,7 +152,8 @@ func (r *run) converge(ctx context.Context) error {
 
 func (r *run) unconfirmed(s planner.Step) bool { return !slices.Contains(r.confirmed, consentTo(s)) }
 
-// ask prints the plan. The facts are read again afterwards, because the answer may take long.
+// ask prints the plan, and asks the administrator to confirm it. The caller must read the facts again afterwards,
+// because the administrator may take long to reply.
 func (r *run) ask(ctx context.Context, w planner.World) error {
 	groups, last := planner.Plan(w)
 	title := "Plan:"
@@ -170,7 +180,7 @@ func (r *run) preview(w planner.World) error {
 	return r.failure(last)
 }
 
-// take carries out a group of steps. A failure on one host does not hold up the others.
+// take carries out the steps of next in parallel. A failure on one host does not hold up the steps on the others.
 func (r *run) take(ctx context.Context, f facts, next planner.Decision) error {
 	for _, s := range next.Steps {
 		if r.attempts[fmt.Sprint(s)] < attemptsMax {
@@ -209,7 +219,7 @@ func (r *run) take(ctx context.Context, f facts, next planner.Decision) error {
 			r.delivered = time.Now()
 		}
 		if s.Kind == planner.Release {
-			r.flags.Restore = planner.Restore{} // nothing in this run may begin it again
+			r.flags.Restore = planner.Restore{} // the restore is done, and this run must not begin it again
 		}
 	}
 	return nil

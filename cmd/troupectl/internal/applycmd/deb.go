@@ -30,7 +30,8 @@ var (
 	versionField = regexp.MustCompile(`(?m)^Version: *(\d[\w.+~:-]*) *$`)
 )
 
-// readPackage returns the version and the digest of troupe's Debian package. A release's package needs no dpkg here.
+// readPackage returns the version and the SHA-256 digest of troupe's Debian package. It reads a release's package by
+// itself, and needs dpkg-deb only for a package whose control archive is not compressed with gzip.
 func readPackage(ctx context.Context, file string) (version, digest string, err error) {
 	control, err := readControl(file)
 	if err != nil {
@@ -49,7 +50,8 @@ func readPackage(ctx context.Context, file string) (version, digest string, err 
 	return string(match[1]), digest, err
 }
 
-// readControl walks through the parts of an ar archive. It returns nil for a control file that gzip cannot read.
+// readControl returns the control file of the Debian package at name, which is an ar archive. It returns nil without an
+// error if the control archive is not compressed with gzip.
 func readControl(name string) (control []byte, _ error) {
 	file, err := os.Open(name)
 	if err != nil {

@@ -15,11 +15,13 @@ import (
 	"troupe/proto/etcdversion"
 )
 
-// spareKiB is the space that must be left beside the copy of etcd 3.4's data. It is that of two WAL segments.
+// spareKiB is the disk space that must remain free after the move to troupe has made a copy of etcd 3.4's data. It is
+// the size of two WAL segments.
 const spareKiB = 128 << 10
 
-// readEtcd replaces troupe's unit and data in the facts by those of etcd, if etcd has the member. If both programs have
-// data, troupe has the member unless etcd runs.
+// readEtcd checks whether the host's member belongs to etcd, and not to troupe. If so, it overwrites the facts in m
+// about the systemd unit and the data with those of etcd. If both programs have data, the member belongs to troupe
+// unless etcd is running.
 func (h *host) readEtcd(ctx context.Context, m *planner.Machine) error {
 	dir := h.etcd.DataDir
 	facts, err := h.gatherFacts(ctx, dir, "etcd_state", dir)
@@ -34,7 +36,7 @@ func (h *host) readEtcd(ctx context.Context, m *planner.Machine) error {
 	return err
 }
 
-// installation is the output of etcd_installation in etcd.bash.
+// installation describes the etcd that is installed on a host. It is the output of etcd_installation in etcd.bash.
 type installation map[string]string
 
 func (h *host) readInstallation(ctx context.Context, etcd clusterdir.EtcdHost) (installation, error) {
@@ -45,7 +47,7 @@ func (h *host) readInstallation(ctx context.Context, etcd clusterdir.EtcdHost) (
 
 var etcdVersion = regexp.MustCompile(`(?m)^etcd Version: (\S+)`)
 
-// version returns that of the installed etcd, or "" if the program is missing or is troupe.
+// version returns the version of the installed etcd. It returns "" if the program is missing, or is really troupe.
 func (in installation) version() string {
 	match := etcdVersion.FindStringSubmatch(in["version"])
 	if match == nil || strings.Contains(in["version"], "troupe Version") {
@@ -54,7 +56,7 @@ func (in installation) version() string {
 	return match[1]
 }
 
-// digests identify etcd's settings, by the unit or file that has them.
+// digests returns the digests of etcd's settings, by the name of the systemd unit or file that contains them.
 func (in installation) digests() map[string]string {
 	digests := map[string]string{}
 	for key, digest := range in {
@@ -65,7 +67,8 @@ func (in installation) digests() map[string]string {
 	return digests
 }
 
-// blocker says why the host's volumes rule out a rename of the data, or returns "". dir is etcd's data directory.
+// blocker returns why the layout of the host's volumes prevents moving the data between etcd and troupe with one
+// rename, or "". dir is etcd's data directory.
 func (in installation) blocker(dir string, toTroupe bool) string {
 	switch {
 	case in["apart"] != "":
@@ -82,7 +85,8 @@ func (in installation) blocker(dir string, toTroupe bool) string {
 	return ""
 }
 
-// etcdFault says why the member cannot move in the direction of this run, or returns "".
+// etcdFault returns why the member on h cannot be moved from etcd to troupe, or with --to-etcd from troupe back to
+// etcd. It returns "" if the member can be moved, or need not be.
 func (r *run) etcdFault(ctx context.Context, h planner.Host) string {
 	host := r.hosts[h.Address]
 	if h.Want.EtcdID == 0 || h.Etcd == r.toEtcd {
@@ -95,13 +99,14 @@ func (r *run) etcdFault(ctx context.Context, h planner.Host) string {
 	return in.fault(h, *host.etcd, r.dir.FromEtcd.Release)
 }
 
-// fault compares the installation with the one that init has read. The member is to leave the program that it has.
+// fault compares the installed etcd with the one that `troupectl init --from-etcd` has recorded. It returns why the
+// member cannot be moved from its present program, etcd or troupe, to the other one, or "".
 func (in installation) fault(h planner.Host, etcd clusterdir.EtcdHost, release string) string {
 	again := ""
 	if h.Etcd {
 		again = ". If no member has moved yet, you can instead run init --from-etcd again, with a new directory"
 	}
-	size, _ := strconv.Atoi(strings.TrimSpace(in["size"])) // without the sizes, a full disk shows at the copy
+	size, _ := strconv.Atoi(strings.TrimSpace(in["size"])) // if the sizes are unknown, the copy itself reports a full disk
 	free, unknown := strconv.Atoi(strings.TrimSpace(in["free"]))
 	switch version := in.version(); {
 	case in["state"] != "loaded" || version == "":

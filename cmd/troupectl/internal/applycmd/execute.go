@@ -15,18 +15,18 @@ import (
 	"troupe/cmd/troupectl/internal/sshhost"
 )
 
-// workDir is where a package waits on a host.
+// workDir is the directory on a host to which a package is uploaded before it is installed.
 const workDir = "/var/cache/troupe-apply"
 
-// task is a step on its way to a host.
+// task is a step of the plan, together with everything that is needed to execute it.
 type task struct {
 	*run
 	planner.Step
 	facts facts
-	// on is the host as the planner has seen it, and host its session.
+	// on holds the planner's facts about the step's host, and host is the connection to that host.
 	on   planner.Host
 	host *host
-	// stamp names what is moved aside.
+	// stamp is the suffix, with the current time, for the old files that the step renames or copies in order to keep them.
 	stamp string
 }
 
@@ -53,7 +53,7 @@ var executors = map[planner.Kind]func(task, context.Context) error{
 	planner.Start:  func(t task, ctx context.Context) error { return t.host.do(ctx, "launch", "start") },
 	planner.Stop:   func(t task, ctx context.Context) error { return t.host.do(ctx, "stop") },
 	planner.Unmark: func(t task, ctx context.Context) error { return t.host.do(ctx, "unmark", markBootstrap) },
-	planner.Begin:  func(task, context.Context) error { return nil }, // the record has it
+	planner.Begin:  func(task, context.Context) error { return nil }, // take has already saved this step in the record
 
 	planner.RemoveDropIn: func(t task, ctx context.Context) error {
 		return t.host.do(ctx, append([]string{"remove_dropins"}, t.DropIns...)...)
@@ -79,9 +79,12 @@ func (r *run) execute(ctx context.Context, f facts, s planner.Step) error {
 	return err
 }
 
-// dispensable reports whether the run can go on without a host on which a step has failed, as on a read-only disk. It
-// can if the step was a delivery, or was to stop a revoked member that no successor on that host waits for. A restore
-// must stop every old member that it can reach.
+// dispensable reports whether the run can go on without the host on which this step has failed with err, for example
+// because the host's disk is read-only. That is so in two cases:
+//
+//   - The step was to deliver files.
+//   - The step was to stop or remove a revoked member, and no new member is waiting for that host. This case does not
+//     apply during a restore, which must stop every old member that it can reach.
 func (t task) dispensable(err error) bool {
 	_, failed := errors.AsType[*sshhost.ExitError](err)
 	retires := (t.Kind == planner.Stop || t.Kind == planner.Remove) && t.on.Want.Name == "" && t.flags.Restore.File == ""
@@ -89,7 +92,7 @@ func (t task) dispensable(err error) bool {
 }
 
 func (t task) member() clusterdir.Member {
-	m, _ := t.dir.Member(t.on.Want.Name) // only the directory's members get settings
+	m, _ := t.dir.Member(t.on.Want.Name) // only members in the cluster directory get settings
 	return m
 }
 
@@ -104,7 +107,8 @@ func (t task) upload(ctx context.Context, local string, to sshhost.File) error {
 	return t.host.session.Upload(ctx, to, file)
 }
 
-// install lets the new program judge the member's settings, before it replaces the old one.
+// install installs the package on the host. Before the old program is replaced, the new one checks the member's
+// settings.
 func (t task) install(ctx context.Context) error {
 	if err := t.host.do(ctx, "workdir"); err != nil {
 		return err
@@ -132,7 +136,9 @@ func (r *run) settingsFiles(name string) string {
 	return r.dir.SettingsFile()
 }
 
-// prepare writes the mark first and the settings last. So a host that has the token either has the mark, or has run.
+// prepare gives a host its settings and certificates for a first start. For a new cluster it first writes the bootstrap
+// mark, which is removed once the cluster runs, and it writes troupe.yaml last. So a host that has the cluster's
+// settings without the mark has run before, even if an earlier apply was interrupted.
 func (t task) prepare(ctx context.Context) error {
 	if t.BootstrapSettings.New {
 		if err := t.host.do(ctx, "mark", markBootstrap); err != nil {
@@ -158,8 +164,8 @@ func (t task) shareBackup(ctx context.Context) error {
 	return err
 }
 
-// write gives a troupe.yaml to a function on the host. That keeps a copy of the old one, if somebody's settings or
-// comments would be lost.
+// write passes a new troupe.yaml to the named function of host.bash. That function keeps a copy of the old file if the
+// operator's own settings or comments in it would otherwise be lost.
 func (t task) write(ctx context.Context, function string, config []byte) (string, error) {
 	var suffix string
 	for line := range bytes.Lines(t.host.files[clusterdir.ConfigFile]) {
@@ -193,7 +199,11 @@ func (t task) updateFolder(context.Context) error {
 	return t.dir.UpdateFolder(t.member(), t.BootstrapSettings, t.Keep)
 }
 
-// remove disables one of two voters before its removal, because afterwards no list has its address.
+// remove removes a revoked member from the cluster.
+//
+// If the member is one of only two voters, it must vote for its own removal, so it is stopped only afterwards. Its
+// service is disabled before the removal, because afterwards no member list has its address, and an interrupted apply
+// could not find the host again.
 func (t task) remove(ctx context.Context) error {
 	if t.host.broken != nil {
 		t.warnOnce(fmt.Sprintf("the host of the revoked %s is broken, so it counts as lost, and YOU MUST SWITCH IT OFF: %v",
