@@ -9,7 +9,7 @@ import (
 
 // BackupConfig holds the --backup-* flags.
 type BackupConfig struct {
-	// Dir receives scheduled backups; empty turns them off.
+	// Dir is the directory to which scheduled backups are written. If it is empty, scheduled backups are off.
 	Dir      string
 	Interval time.Duration
 	// Keep is how many backups to keep; 0 keeps all.
@@ -34,7 +34,8 @@ func (c *Config) validateBackup() error {
 	return nil
 }
 
-// isInside compares the paths as text, because the backup disk may not respond.
+// isInside reports whether path is dir or lies below dir. It compares the paths as text and does not access the file
+// system, because the backup disk may hang.
 func isInside(path, dir string) bool {
 	path, pathErr := filepath.Abs(path)
 	dir, dirErr := filepath.Abs(dir)

@@ -13,15 +13,17 @@ const flushIntervalMin = 10 * time.Millisecond
 
 // ContinuousBackupConfig holds the flags of continuous backup.
 type ContinuousBackupConfig struct {
-	// URL is a directory or s3://bucket/prefix; empty turns the archive off.
+	// URL is a directory or s3://bucket/prefix. If it is empty, continuous backup is off.
 	URL             string
 	CredentialsFile string
-	// EncryptTo is age public keys, separated by commas.
+	// EncryptTo holds the public keys, in the format of the age tool, to which the backup is encrypted. Commas separate
+	// the keys.
 	EncryptTo                   string
 	FlushInterval, BaseInterval time.Duration
-	// Retention is the age of the oldest moment that is kept; 0 keeps all.
+	// Retention is how far back in time restore points are kept. 0 keeps all of them.
 	Retention time.Duration
-	// DefaultRetention says that no operator has chosen Retention, so it yields to a longer one in the archive.
+	// DefaultRetention is true if the operator has not set Retention. If the backup has recorded a longer retention, that
+	// one then applies instead of the default.
 	DefaultRetention bool
 }
 
@@ -30,7 +32,7 @@ func defaultContinuousBackup() ContinuousBackupConfig {
 		Retention: 7 * 24 * time.Hour}
 }
 
-// OpenContinuousBackup returns the store of --backup-url, without touching it.
+// OpenContinuousBackup returns a client for the object store of --backup-url. It does not access the object store.
 func OpenContinuousBackup(c *Config) (objectstore.Store, error) {
 	store, err := objectstore.Open(c.Archive.URL, c.Archive.CredentialsFile)
 	if err != nil {

@@ -19,13 +19,14 @@ type DiscoveryConfig struct {
 	// SRVDomain is the DNS domain whose SRV records list the members. SRVName is a suffix of the service name.
 	SRVDomain, SRVName string
 
-	// Endpoints are the client endpoints of a v3 discovery service. All fields below belong to it.
+	// Endpoints are the client endpoints of a v3 discovery service. All fields below configure the use of that service.
 	Endpoints []string
 	// Token names the cluster in the service, and replaces Config.InitialClusterToken.
 	Token string
 	// DialTimeout and RequestTimeout limit one connection attempt and one request; 0 means the default.
 	DialTimeout, RequestTimeout time.Duration
-	// KeepaliveTime is the interval of pings, 0 for none. KeepaliveTimeout limits the wait for the answer.
+	// KeepaliveTime is the interval between pings, or 0 for no pings. KeepaliveTimeout limits the wait for the response to
+	// a ping.
 	KeepaliveTime, KeepaliveTimeout time.Duration
 	// MaxSendBytes and MaxReceiveBytes limit one message; 0 means the client's default.
 	MaxSendBytes, MaxReceiveBytes int
@@ -73,7 +74,8 @@ func (c *Config) validateDiscovery() error {
 	return nil
 }
 
-// ClientSpec returns the settings of the client. It refuses those with which no connection attempt can succeed.
+// ClientSpec returns the settings of the etcd client that connects to the discovery service. It returns an error for
+// settings with which no connection attempt could succeed.
 func ClientSpec(d *DiscoveryConfig) (clientv3.ConfigSpec, error) {
 	user, password := d.credentials()
 	switch {

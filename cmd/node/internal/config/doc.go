@@ -1,3 +1,3 @@
-// Package config holds the settings of a member: their defaults, their checks, the values that follow from them, and
-// the warnings of a start.
+// Package config holds the settings of a member. It defines their defaults, validates them, computes the values that
+// are derived from them, and logs warnings about dangerous settings when the member starts.
 package config

@@ -6,9 +6,10 @@ import (
 )
 
 const (
-	// hashCheckIntervalMin is the shortest interval of a hash check, each of which reads the database.
+	// hashCheckIntervalMin is the shortest allowed interval between hash checks, because each check reads the database.
 	hashCheckIntervalMin = 100 * time.Millisecond
-	// raftTimeoutMin outlasts the 1.7 s between etcd's heartbeats on an idle stream. etcd too raises short timeouts.
+	// raftTimeoutMin is the lowest value of --raft-read-timeout and --raft-write-timeout. It must exceed the 1.7 s between
+	// etcd's heartbeats on an idle peer stream. etcd also raises timeouts that are too short.
 	raftTimeoutMin = 2 * time.Second
 )
 
@@ -16,7 +17,8 @@ const (
 type durationFlag struct {
 	name  string
 	value *time.Duration
-	// AdjustDurations replaces a value below least by instead. It replaces zero only if that asks for the default.
+	// AdjustDurations replaces a nonzero value below the field least with the field instead. It replaces a value of zero
+	// only if zeroIsDefault is set.
 	least, instead time.Duration
 	zeroIsDefault  bool
 	validate       func(name string, value time.Duration) error
@@ -53,7 +55,8 @@ func (c *Config) checkCompactHashTime(name string, value time.Duration) error {
 	return require(name, value, !c.CompactHashCheck || value > 0, "be >0")
 }
 
-// AdjustDurations replaces durations with which etcd starts, but which are invalid here or would keep a core busy.
+// AdjustDurations replaces durations that etcd accepts, but that are invalid in troupe or would keep a CPU core busy.
+// It returns a warning for each nonzero value that it has replaced.
 func (c *Config) AdjustDurations() (warnings []string) {
 	for _, f := range c.durationFlags() {
 		switch {

@@ -8,14 +8,16 @@ import (
 	"troupe/cmd/node/internal/certs"
 )
 
-// idleSettings names the settings of tokens, TLS and the audit log that the other settings leave without an effect. A
-// value that is the default says nothing. certs.Config.Warnings has the checks of callers, and authactor those that
-// depend on a key or a file.
+// idleSettings returns a warning for each setting of tokens, TLS or the audit log that has no effect because of the
+// other settings. A setting that has its default value causes no warning.
+//
+// Two kinds of similar warnings are produced elsewhere. certs.Config.Warnings covers the settings that verify callers,
+// and package authactor covers the settings whose effect depends on a key or a file.
 func (c *Config) idleSettings() (all []string) {
 	client, peer := TLSSides(c)
 	peerFlags, d := peer.Enforced(), &c.Discovery
 	usesTLS := anyURL(slices.Concat(client.Listen, peer.Listen), certs.IsTLS) || peer.Flags.CertFile != "" ||
-		peer.AutoTLS || peer.TrustedCAFile != "" // with these, it may dial peers with TLS
+		peer.AutoTLS || peer.TrustedCAFile != "" // with any of these peer settings, the member may dial peers with TLS
 	const noTLS = "the member has no https URL"
 	selfSigned := func(f certs.Flags) bool { return f.AutoTLS && f.CertFile == "" }
 	discoveryTLS := d.CertFile != "" || d.KeyFile != "" || d.CAFile != "" || d.ServerName != "" || d.InsecureSkipVerify
@@ -58,7 +60,7 @@ func (c *Config) idleSettings() (all []string) {
 	return all
 }
 
-// isDefault also holds for the zero value, which stands for the default.
+// isDefault reports whether value is the default, standard, or is the zero value, which also selects the default.
 func isDefault[T comparable](value, standard T) bool {
 	var zero T
 	return value == standard || value == zero

@@ -11,27 +11,30 @@ import (
 	"troupe/proto"
 )
 
-// StateAuto is the value of Config.InitialClusterState with which an empty member asks its peers whether to found a
-// cluster or to join one.
+// StateAuto is the value "auto" of Config.InitialClusterState. In this mode, a member without data queries its peers to
+// decide whether to bootstrap a new cluster or to join an existing one.
 const StateAuto = "auto"
 
-// InitialRestoreConfig says what to restore from --backup-url when all members are empty.
+// InitialRestoreConfig selects what is restored from --backup-url when no member of the cluster has data.
 type InitialRestoreConfig struct {
 	// RestorePoint is "latest", a revision or a time; empty means that nothing is restored.
 	RestorePoint string
-	// IdentityFile holds the age secret keys of an encrypted archive. It is read only by a restore.
+	// IdentityFile is the file with the age secret keys that decrypt an encrypted backup. Only a restore reads it.
 	IdentityFile string
-	// Chain, if set, hides all other chains.
+	// Chain, if set, restricts the restore to the chain with this name. A chain is one unbroken series of base backups and
+	// log segments.
 	Chain string
-	// Users chooses between the users of the moment and the latest, if they differ.
+	// Users selects whether to restore the users as they were at the restore point, or the latest users in the backup. It
+	// matters only if the two differ.
 	Users replay.Users
 }
 
 // IsSet reports whether --initial-restore is given.
 func (r InitialRestoreConfig) IsSet() bool { return r.RestorePoint != "" }
 
-// RestoreTarget interprets --initial-restore. The flag is read at every start, so a time that depends on the present
-// is refused: it would name another moment each time, or stop a later start.
+// RestoreTarget parses --initial-restore. It rejects a time that is relative to the current time, such as a time of day
+// without a date. The flag is parsed at every start, so such a value would select a different restore point each time,
+// or would make a later start fail.
 func RestoreTarget(r InitialRestoreConfig) (replay.Target, error) {
 	if r.RestorePoint == "latest" {
 		return replay.Target{}, nil
@@ -56,7 +59,8 @@ func (c *Config) validateInitialRestore() error {
 	case !r.IsSet():
 		return errors.New("--initial-restore-chain, --initial-restore-users and --initial-restore-identity-file need " +
 			"--initial-restore")
-	// A member that has moved starts once with "existing", which neither founds nor restores a cluster.
+	// "existing" is allowed because a member that has moved to a new address must start once with that state. Such a start
+	// neither bootstraps nor restores a cluster.
 	case c.InitialClusterState != StateAuto && c.InitialClusterState != "existing" || c.Archive.URL == "":
 		return errors.New("--initial-restore needs --initial-cluster-state=auto and --backup-url")
 	case strings.Contains(strings.ToUpper(r.IdentityFile), "AGE-SECRET-KEY-"):

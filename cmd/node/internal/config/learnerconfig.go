@@ -12,7 +12,8 @@ import (
 
 const (
 	promoteAfterDefault = 5 * time.Second
-	// replaceAfterDefault outlasts a reboot, because a removal cannot be undone.
+	// replaceAfterDefault is how long a voter may be down before a standby replaces it. It is longer than a reboot takes,
+	// because the removal of the voter cannot be undone.
 	replaceAfterDefault = 5 * time.Minute
 )
 
@@ -26,8 +27,8 @@ type LearnerConfig struct {
 	PromoteAfter, ReplaceAfter time.Duration
 }
 
-// LearnerOf returns the settings in force. With --initial-cluster-state=auto nobody promotes a member by hand, so the
-// manual role becomes the auto role.
+// LearnerOf returns the learner settings that are in effect. With --initial-cluster-state=auto, no operator promotes
+// members by hand, so LearnerOf replaces the manual role with the auto role.
 func LearnerOf(c *Config) LearnerConfig {
 	l := c.Learner
 	if c.InitialClusterState == StateAuto && Policy(l).Role == proto.LearnerManual {
@@ -36,7 +37,8 @@ func LearnerOf(c *Config) LearnerConfig {
 	return l
 }
 
-// Policy is what the member answers when the leader asks for its role.
+// Policy returns the learner role and its delay, with defaults filled in. The member sends this to the leader when the
+// leader requests its role.
 func Policy(l LearnerConfig) proto.LearnerPolicy {
 	switch l.Role {
 	case proto.LearnerAuto:
@@ -51,7 +53,8 @@ func Policy(l LearnerConfig) proto.LearnerPolicy {
 // ReadOnly reports whether the member serves reads and is never promoted.
 func ReadOnly(l LearnerConfig) bool { return l.Role == proto.LearnerReadOnly }
 
-// AwaitsPromotion reports whether the leader promotes this role by itself, so that clients list the member beforehand.
+// AwaitsPromotion reports whether the leader promotes a learner with this role automatically. Clients may have such a
+// member among their endpoints before it is promoted.
 func AwaitsPromotion(l LearnerConfig) bool {
 	return l.Role == proto.LearnerAuto || l.Role == proto.LearnerStandby
 }

@@ -6,8 +6,9 @@ import (
 	"slices"
 )
 
-// CheckListed checks the flags of a member with auto that must find its cluster. It requires the same text for its own
-// URLs, because the peers compare URLs without resolving them.
+// CheckListed checks the flags of a member that has --initial-cluster-state=auto and must look for its cluster. The
+// member's URLs in --initial-cluster must have exactly the same text as --initial-advertise-peer-urls, because the
+// peers compare URLs without resolving host names.
 func CheckListed(c *Config) error {
 	if Enabled(&c.Discovery) {
 		return errors.New("--initial-cluster-state=auto needs --initial-cluster, and cannot be combined with discovery")
@@ -23,7 +24,8 @@ func CheckListed(c *Config) error {
 	return nil
 }
 
-// Listed returns --initial-cluster with sorted URLs. A member with data may have any value there.
+// Listed returns the sorted peer URLs of each member in --initial-cluster, by name. It returns nil if the flag cannot
+// be parsed, because a member that already has data may start with any value in that flag.
 func Listed(c *Config) map[string][]string {
 	listed, _ := ParseCluster(c.InitialCluster)
 	for _, urls := range listed {

@@ -7,18 +7,18 @@ import (
 	"path/filepath"
 )
 
-// DataDir is where the member's files are.
+// DataDir returns the data directory: --data-dir, or NAME.etcd by default.
 func DataDir(c *Config) string { return cmp.Or(c.DataDir, c.Name+".etcd") }
 
-// SnapDirOf holds the database and the .snap files. The paths inside a data directory are etcd's.
+// SnapDirOf returns the directory of the database and the .snap files. A data directory has the same layout as in etcd.
 func SnapDirOf(c *Config) string { return filepath.Join(DataDir(c), "member", "snap") }
 
-// FilePathOf is the database.
+// FilePathOf returns the path of the database file.
 func FilePathOf(c *Config) string {
 	return filepath.Join(SnapDirOf(c), "db")
 }
 
-// WalDirOf holds the WAL.
+// WalDirOf returns the directory of the WAL.
 func WalDirOf(c *Config) string {
 	if c.WALDir != "" {
 		return filepath.Clean(c.WALDir)

@@ -9,7 +9,8 @@ import (
 	"troupe/storeactor"
 )
 
-// prefixQuotasMax bounds the comparisons that each write costs, and the series of the quotas' metrics.
+// prefixQuotasMax is the highest number of prefix quotas. Each quota adds a comparison to every write, and adds time
+// series to the metrics.
 const prefixQuotasMax = 256
 
 func validatePrefixQuotas(quotas []storeactor.PrefixQuota) error {
@@ -31,7 +32,7 @@ func validatePrefixQuotas(quotas []storeactor.PrefixQuota) error {
 	return nil
 }
 
-// hasOversizedPrefixQuota reports whether some prefix may fill the whole database.
+// hasOversizedPrefixQuota reports whether the quota of some prefix is at least as large as that of the whole database.
 func (c *Config) hasOversizedPrefixQuota() bool {
 	return c.QuotaBytes >= 0 &&
 		slices.ContainsFunc(c.PrefixQuotas, func(q storeactor.PrefixQuota) bool { return q.Limit >= Quota(c) })

@@ -10,14 +10,17 @@ import (
 	"troupe/cmd/node/internal/certs"
 )
 
-// protectionInfo publishes what protects the member's data, so that doctor and an alert can compare the members: one
-// that lacks a protection leaks for the whole cluster. /metrics needs no user, so it holds no secret and no path.
+// protectionInfo is a metrics collector that publishes the state of the settings that protect the member's data, such
+// as TLS, the audit log and backup encryption. `troupectl doctor` and an alert compare these values between members,
+// because a single unprotected member exposes the data of the whole cluster.
 //
-// doctor compares the values of different releases, so they must stay as they are.
+// /metrics requires no authentication, so the values must contain no secret and no path. Their format must not change,
+// because doctor compares members that run different releases.
 type protectionInfo struct {
 	desc  *prometheus.Desc
 	fixed map[string]string
-	// sides are asked at each scrape, because they reload their files.
+	// sides are the TLS settings for clients and for peers. Collect reads them at each scrape, because their files can be
+	// reloaded.
 	sides []*certs.Set
 }
 
@@ -25,7 +28,9 @@ type protectionInfo struct {
 func ProtectionInfo(c *Config, sides ...*certs.Set) prometheus.Collector {
 	onOff := map[bool]string{true: "on", false: "off"}
 	fixed := map[string]string{"audit-log": onOff[c.AuditLog != ""]}
-	if !ReadOnly(c.Learner) { // such a learner may be the only member that archives, or the only one that does not
+	// A read-only learner is left out of the comparison of --backup-url. It may deliberately be the only member with a
+	// continuous backup, or the only member without one.
+	if !ReadOnly(c.Learner) {
 		fixed["backup-url"] = onOff[c.Archive.URL != ""]
 	}
 	if c.Archive.URL != "" {

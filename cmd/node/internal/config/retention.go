@@ -11,15 +11,17 @@ import (
 	"troupe/storeactor"
 )
 
-// The words of --auto-compaction-mode.
+// The values of --auto-compaction-mode.
 const (
 	compactionPeriodic = "periodic"
 	compactionRevision = "revision"
 )
 
-// Retention reads --auto-compaction-mode and --auto-compaction-retention as etcd does: a plain number is hours or, in
-// revision mode, revisions; anything else is a duration. A negative duration, with which etcd compacts several times
-// a second, keeps all history, as do more hours than a duration can say.
+// Retention parses --auto-compaction-mode and --auto-compaction-retention as etcd does. A plain number means hours in
+// periodic mode, and revisions in revision mode. Any other value is parsed as a duration.
+//
+// Two kinds of value turn automatic compaction off: a negative duration, with which etcd would compact several times a
+// second, and a number of hours that overflows time.Duration.
 func Retention(c *Config) (storeactor.Retention, error) {
 	const help = "--auto-compaction-retention is a number of hours or a duration such as 30m, " +
 		"or in revision mode a number of revisions; 0 turns it off"
@@ -44,7 +46,7 @@ func Retention(c *Config) (storeactor.Retention, error) {
 	return keep, nil
 }
 
-// parseRetention gives the retention as a plain number or as a duration; the other is 0.
+// parseRetention parses --auto-compaction-retention as either a plain number or a duration. The other result is 0.
 func (c *Config) parseRetention() (number int64, period time.Duration, err error) {
 	text := c.AutoCompactionRetention
 	if text == "" {
@@ -57,9 +59,12 @@ func (c *Config) parseRetention() (number int64, period time.Duration, err error
 	return 0, period, err
 }
 
-// RetentionWarning explains an --auto-compaction-retention by which nothing is ever compacted. It is "" for any other.
-// In revision mode, etcd reads a duration as its number of nanoseconds. Reading it as a period instead would delete
-// history that the cluster has kept so far.
+// RetentionWarning returns a warning if --auto-compaction-retention is set to a value with which nothing is ever
+// compacted. Otherwise it returns "".
+//
+// One such value is a duration in revision mode. etcd takes the duration's nanoseconds as the number of revisions to
+// keep, and so does troupe. If troupe treated the value as a period, it would delete history that the cluster has kept
+// so far.
 func RetentionWarning(c *Config) string {
 	number, period, _ := c.parseRetention() // Validate reports the error
 	switch keep, _ := Retention(c); {

@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// SettingsGauge publishes the flags that should be equal on all members. /metrics needs no user, so it must hold no
-// secrets or paths.
+// SettingsGauge returns a metric with the values of the flags that should be equal on all members. /metrics requires no
+// authentication, so the values must contain no secrets or paths.
 func SettingsGauge(c *Config) prometheus.Collector {
 	gauge := prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "troupe_setting_info", Help: "1 for the value of each flag that should be equal on all members.",

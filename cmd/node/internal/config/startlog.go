@@ -13,14 +13,17 @@ import (
 	"troupe/cmd/node/internal/certs"
 )
 
-// Values from which a start warns. They are etcd's where etcd has any.
+// A member logs a warning at its start if a flag exceeds one of these values. Where etcd has such a threshold, the
+// value is the same.
 const (
 	requestBytesRecommended = 10 << 20
-	// batchIntervalRecommended is how far the file may lag before a start takes long to catch up.
+	// batchIntervalRecommended is the highest --backend-batch-interval that causes no warning. With a longer interval, the
+	// database file lags so far behind the WAL that a start after a crash takes long to catch up.
 	batchIntervalRecommended = 10 * time.Second
 )
 
-// LogConfiguration writes the start-up line, with the flags' names as keys, and what of it is dangerous.
+// LogConfiguration logs the settings in one line, with the names of the flags as keys. It then logs a warning for each
+// dangerous setting.
 func LogConfiguration(log zerolog.Logger, c *Config) {
 	log.Info().Str("troupe-version", buildinfo.Number).Str("etcd-version", buildinfo.Compatible).Str("go-version",
 		runtime.Version()).
@@ -49,7 +52,7 @@ func LogConfiguration(log zerolog.Logger, c *Config) {
 	}
 }
 
-// dangers are warnings about values that are permitted and rarely meant, each with what follows from it.
+// dangers returns warnings about settings that are valid but rarely intended. Each warning states the consequence.
 func (c *Config) dangers() []string {
 	var all []string
 	when := func(condition bool, text string) {
@@ -102,7 +105,8 @@ func unprotected(flags certs.Flags) func(url.URL) bool {
 
 func anyURL(urls []url.URL, is func(url.URL) bool) bool { return slices.ContainsFunc(urls, is) }
 
-// isOpen reports whether other machines can reach what is behind the URL.
+// isOpen reports whether other machines can reach the URL, which is so unless it is a Unix socket or a loopback
+// address.
 func isOpen(u url.URL) bool {
 	if IsUnix(u) || u.Hostname() == "localhost" {
 		return false
@@ -111,7 +115,8 @@ func isOpen(u url.URL) bool {
 	return ip == nil || !ip.IsLoopback()
 }
 
-// isUnspecified reports whether the URL has an address that only means something to listen on.
+// isUnspecified reports whether the URL has a wildcard address, such as 0.0.0.0 or an empty host. A server can listen
+// on such an address, but other machines cannot dial it.
 func isUnspecified(u url.URL) bool {
 	ip := net.ParseIP(u.Hostname())
 	return ip.IsUnspecified() || u.Hostname() == "" && !IsUnix(u)

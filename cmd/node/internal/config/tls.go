@@ -31,7 +31,8 @@ func TLSSides(c *Config) (client, peer certs.Config) {
 			Resolver: net.DefaultResolver,
 		}
 	}
-	// Plain metrics URLs beside TLS for clients are usual and deserve no warning.
+	// It is common to serve metrics without TLS while clients use TLS. So plaintext metrics URLs are left out here, and
+	// cause no warning.
 	metrics := slices.DeleteFunc(slices.Clone(c.ListenMetricsURLs), func(u url.URL) bool { return !certs.IsTLS(u) })
 	clientURLs := slices.Concat(c.ListenClientURLs, c.ListenClientHTTPURLs, c.ListenDebugURLs, metrics)
 	client = side(certs.Client, c.ClientTLS, clientURLs, c.AdvertiseClientURLs)
@@ -44,7 +45,9 @@ func (c *Config) validateTLS() error {
 	return errors.Join(client.Check(), client.Validate(), peer.Validate())
 }
 
-// WarnOfStoredPeerURLs checks the URLs that peers dial. After the first start, the flags no longer change them.
+// WarnOfStoredPeerURLs warns if a peer URL in this member's membership entry has a scheme (with or without TLS) that
+// the member does not serve on that port. Peers dial these stored URLs, and after the first start the flags do not
+// change them.
 func WarnOfStoredPeerURLs(c *Config, log zerolog.Logger, self proto.Member) {
 	_, peer := TLSSides(c)
 	for _, stored := range self.PeerURLs {
@@ -57,7 +60,9 @@ func WarnOfStoredPeerURLs(c *Config, log zerolog.Logger, self proto.Member) {
 	}
 }
 
-// MarkTLS marks an error of the TLS settings. troupe checks more than etcd, so it repeats etcd's checks.
+// MarkTLS takes an error from loading the TLS settings, and marks it with fatal.Mark if etcd would log the same
+// settings at level fatal. troupe rejects more TLS settings than etcd does, so MarkTLS repeats etcd's own checks to
+// find out.
 func MarkTLS(c *Config, err error) error {
 	if err == nil {
 		return nil
@@ -67,7 +72,7 @@ func MarkTLS(c *Config, err error) error {
 	client, peer := TLSSides(&etcds)
 	versions := certs.Protocol{MinVersion: c.TLSMinVersion, MaxVersion: c.TLSMaxVersion}
 	if versions.Check() != nil || c.TLSMinVersion == "TLS1.3" && len(c.CipherSuites) > 0 {
-		return err // etcd stops earlier, with a warning
+		return err // etcd rejects these settings earlier, and logs only a warning
 	}
 	if client.Check() != nil || lacksFiles(client) || lacksFiles(peer) {
 		return fatal.Mark(err)
@@ -75,12 +80,14 @@ func MarkTLS(c *Config, err error) error {
 	return err
 }
 
-// lacksFiles reports whether a side lacks a file that etcd loads at its start.
+// lacksFiles reports whether the TLS settings for clients or for peers lack a usable certificate, key or CA file that
+// etcd would load at its start.
 func lacksFiles(side certs.Config) bool {
 	switch {
 	case !slices.ContainsFunc(side.Listen, certs.IsTLS):
 		_, err := tls.LoadX509KeyPair(side.CertFile, side.KeyFile)
-		return side.Side == certs.Peer && side.CertFile != "" && err != nil // it is needed for dialing
+		// Even without a TLS listener, etcd loads the peer certificate in order to dial other members.
+		return side.Side == certs.Peer && side.CertFile != "" && err != nil
 	case side.AutoTLS && side.CertFile == "":
 		return side.AutoYears == 0
 	}

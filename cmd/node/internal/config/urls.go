@@ -32,8 +32,9 @@ func (c *Config) validateURLs() (err error) {
 	return err
 }
 
-// InitialMembers returns the peer URLs in --initial-cluster by name, and refuses a new member that is not among them. A
-// member that has been in a cluster before is not asked: --initial-cluster does not count for it.
+// InitialMembers returns the peer URLs in --initial-cluster, by member name. It fails if this member's name is not
+// among them, or if two members have the same URL. It is only for a new member, because a member that already belongs
+// to a cluster ignores --initial-cluster.
 func InitialMembers(c *Config) (map[string][]string, error) {
 	members, err := ParseCluster(c.InitialCluster)
 	if err != nil {
@@ -56,7 +57,7 @@ func InitialMembers(c *Config) (map[string][]string, error) {
 	return members, nil
 }
 
-// checkListenURL refuses what one cannot bind to.
+// checkListenURL returns an error for a URL that a listener cannot bind to.
 func checkListenURL(u url.URL) error {
 	switch u.Scheme {
 	case "unix", "unixs":
@@ -98,7 +99,7 @@ func ParseCluster(s string) (map[string][]string, error) {
 	return members, nil
 }
 
-// ParseURLs reads a comma-separated list of URLs and says which one is wrong. An empty list gives nil.
+// ParseURLs parses a comma-separated list of URLs. An error names the invalid URL. For an empty list it returns nil.
 func ParseURLs(s string) ([]url.URL, error) {
 	var urls []url.URL
 	for part := range strings.SplitSeq(s, ",") {
@@ -137,7 +138,7 @@ func checkURLForm(u *url.URL) error {
 	return nil
 }
 
-// MustURLs is ParseURLs for URLs that are known to be right.
+// MustURLs is like ParseURLs, but panics on an invalid URL.
 func MustURLs(s string) []url.URL {
 	urls, err := ParseURLs(s)
 	if err != nil {
