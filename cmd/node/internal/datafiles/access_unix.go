@@ -19,8 +19,9 @@ import (
 	"troupe/proto"
 )
 
-// CheckAccess explains why the data or WAL directory cannot be used. It also finds directories that would only fail
-// later, at the next snapshot or WAL segment. It changes nothing, and leaves a failing disk to the start.
+// CheckAccess returns an error that explains why this process cannot use the data or WAL directory. It also detects a
+// directory that would cause a failure only later, when the next snapshot or WAL segment is written. It changes nothing
+// on disk. It ignores I/O errors of a failing disk, which the member handles when it opens the files.
 func CheckAccess(cfg *config.Config) error {
 	if err := checkAccess(cfg); !proto.IsIOFailure(err) {
 		return err
@@ -58,7 +59,8 @@ func checkWALAccess(dir string) error {
 	return checkDirectory(dir)
 }
 
-// checkDirectory verifies that dir is usable, or that its nearest visible ancestor lets it be created.
+// checkDirectory verifies that this process can use dir. If dir does not exist or cannot be seen, it verifies that the
+// process could create dir in the nearest ancestor that it can see.
 func checkDirectory(dir string) error {
 	need := uint32(unix.R_OK | unix.W_OK | unix.X_OK)
 	for ; dir != filepath.Dir(dir); dir, need = filepath.Dir(dir), unix.W_OK|unix.X_OK {
@@ -79,7 +81,8 @@ func checkDirectory(dir string) error {
 	return checkPermissions(dir, need)
 }
 
-// checkPermissions names the permissions among need that this process lacks on path, if path exists.
+// checkPermissions returns an error that names the permissions in need that this process lacks on path. It returns nil
+// if path does not exist.
 func checkPermissions(path string, need uint32) error {
 	var missing []string
 	for i, name := range []string{"read", "write", "search (x)"} {

@@ -10,14 +10,18 @@ import (
 	"troupe/storeactor"
 )
 
-// database describes the open database.
+// database returns the applied index, the term and the membership of the open database.
 func (f *Files) database() raftactor.DatabaseState {
 	return raftactor.DatabaseState{Index: f.Restored.Index, Term: f.Restored.Term, Membership: f.Restored.Membership}
 }
 
-// correctConfStates rewrites the copies of raft's configuration that contradict the members bucket. etcdutl's restore
-// leaves the old cluster's in the database, and earlier releases copied that into their snapshots. It needs no quorum.
-// troupe itself reads none of the copies, so a full disk only postpones the correction.
+// correctConfStates rewrites the stored copies of raft's ConfState if they contradict the database's members bucket.
+// There is one copy in the database and one in the last raft snapshot. The copies can be wrong because `etcdutl
+// snapshot restore` leaves the old cluster's ConfState in the database, and earlier troupe releases copied it into
+// their snapshots.
+//
+// The correction is local and needs no quorum. Only etcd reads the copies, and troupe does not. So on a full disk the
+// member starts anyway, and a later start makes the correction.
 func (f *Files) correctConfStates(seams Seams) error {
 	db := f.database()
 	want := raftactor.ConfStateOf(db.Membership)

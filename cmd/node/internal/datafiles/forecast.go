@@ -8,12 +8,13 @@ import (
 )
 
 const (
-	// forecastWindow is how far back the growth is measured, and forecastStep the least time between two samples.
+	// forecastWindow is the period over which the WAL's growth is measured. forecastStep is the shortest time between two
+	// samples.
 	forecastWindow = 10 * time.Minute
 	forecastStep   = 3 * time.Second
 )
 
-// Forecast estimates how long the disk of a growing WAL lasts.
+// Forecast estimates how long it will take until the growing WAL fills its disk.
 type Forecast struct {
 	samples []growth
 	seconds atomic.Pointer[float64]
@@ -24,7 +25,8 @@ type growth struct {
 	appended int64
 }
 
-// Observe takes the bytes that were appended since the start, and those that are free. Calls must not overlap.
+// Observe updates the estimate. appended is the number of bytes appended to the WAL since the member started, and free
+// is the free space on the WAL's disk. Calls must not overlap.
 func (f *Forecast) Observe(now time.Time, appended, free int64) {
 	for len(f.samples) > 1 && now.Sub(f.samples[1].at) >= forecastWindow {
 		f.samples = slices.Delete(f.samples, 0, 1)
@@ -45,7 +47,8 @@ func (f *Forecast) Observe(now time.Time, appended, free int64) {
 	}
 }
 
-// Seconds returns the estimate: NaN while there is none, and +Inf without growth. Any goroutine may call it.
+// Seconds returns the estimated time until the disk is full. It returns NaN if there is no estimate, and +Inf if the
+// WAL is not growing. Any goroutine may call it.
 func (f *Forecast) Seconds() float64 {
 	if seconds := f.seconds.Load(); seconds != nil {
 		return *seconds

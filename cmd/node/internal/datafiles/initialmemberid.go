@@ -14,8 +14,9 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// The file member/founder-id holds the ID that a member without data has offered to a founder, and its peer URLs. It is
-// removed before raft starts, so an ID that it holds has never voted.
+// With --initial-cluster-state=auto, a member without data chooses its own ID, and offers it to the peer that
+// bootstraps the cluster. The file member/founder-id stores that ID, followed by the member's peer URLs. The file is
+// removed before raft starts, so an ID that is found in it has never voted.
 
 func initialMemberIDPath(cfg *config.Config) string {
 	return filepath.Join(config.DataDir(cfg), "member", "founder-id")
@@ -25,8 +26,8 @@ func initialMemberIDSuffix(cfg *config.Config) string {
 	return " " + strings.Join(config.URLStrings(cfg.AdvertisePeerURLs), ",") + "\n"
 }
 
-// InitialMemberID returns the ID that KeepInitialMemberID has written, or 0. A copy of another member's file does not
-// count.
+// InitialMemberID returns the ID that KeepInitialMemberID has stored, or 0 if there is none. It ignores a file with
+// other peer URLs than this member's, because that file was copied from another member.
 func InitialMemberID(cfg *config.Config, d raftactor.Disk) (proto.MemberID, error) {
 	content, err := ReadSmall(d, initialMemberIDPath(cfg))
 	if text, ours := strings.CutSuffix(string(content), initialMemberIDSuffix(cfg)); ours {
@@ -37,19 +38,20 @@ func InitialMemberID(cfg *config.Config, d raftactor.Disk) (proto.MemberID, erro
 	return 0, err
 }
 
-// KeepInitialMemberID makes an ID durable.
+// KeepInitialMemberID durably stores the ID that this member offers for a bootstrap.
 func KeepInitialMemberID(cfg *config.Config, d raftactor.Disk, id proto.MemberID) error {
 	return WriteSmall(d, initialMemberIDPath(cfg), []byte(id.String()+initialMemberIDSuffix(cfg)))
 }
 
-// DropNotes prepares for a restore, which needs an empty directory. The member has neither a database nor a WAL, so
-// the files that speak of those are obsolete.
+// DropNotes deletes the small state files from the data directory, because a restore needs an empty directory. It is
+// for a member that has neither a database nor a WAL. The small files describe those two, so they are obsolete.
 func DropNotes(cfg *config.Config, d raftactor.Disk) error {
 	return errors.Join(d.RemoveAll(initialMemberIDPath(cfg)), d.RemoveAll(findings.Path(config.DataDir(cfg))),
 		d.RemoveAll(forcedOutPath(cfg)), d.RemoveAll(retentionPath(cfg)), d.RemoveAll(restoredRevisionPath(cfg)))
 }
 
-// forgetInitialMemberID runs once the WAL exists. If the WAL were lost later, the file would bring its ID back.
+// forgetInitialMemberID deletes member/founder-id, and is called once the WAL exists. If the file stayed and the WAL
+// were lost later, the member would start empty under an ID that may already have voted.
 func forgetInitialMemberID(cfg *config.Config, d raftactor.Disk) error {
 	path := initialMemberIDPath(cfg)
 	switch err := d.Remove(path); {
@@ -59,6 +61,6 @@ func forgetInitialMemberID(cfg *config.Config, d raftactor.Disk) error {
 	case cfg.InitialClusterState != config.StateAuto:
 		return nil
 	}
-	// An earlier process may have removed it and died before this.
+	// Sync even if the file was already gone: an earlier process may have removed it and crashed before the sync.
 	return d.SyncDir(filepath.Dir(path), disk.CreateDir)
 }

@@ -10,9 +10,12 @@ import (
 	"troupe/storeactor"
 )
 
-// abandonDatabase takes a database that has failed with cause for an empty one, if finishInstall can replace it.
-// Otherwise it returns cause. The file is not kept: the snapshot is a later state of the same history, and the disk of
-// a member whose WAL could not be purged may be nearly full.
+// abandonDatabase handles a database that could not be opened because of the error cause. If a complete snapshot from
+// the leader is waiting to be installed, it closes the database and treats it as empty, so that finishInstall replaces
+// it. Otherwise it returns cause.
+//
+// No copy of the unusable file is kept. The snapshot is a later state of the same data, and the disk may be nearly
+// full, because the member may have been unable to purge its WAL.
 func (f *Files) abandonDatabase(cfg *config.Config, seams Seams, cause error) error {
 	received, err := dirOf(cfg, seams.Disk).Replacement(cause, seams.Inspect)
 	if received == "" {
@@ -28,8 +31,9 @@ func (f *Files) abandonDatabase(cfg *config.Config, seams Seams, cause error) er
 	return nil
 }
 
-// finishInstall replaces a database that is older than the start of the WAL with the leader's snapshot that was being
-// installed when the process ended. The WAL's lock keeps other processes out while the database is closed.
+// finishInstall completes the installation of a leader's snapshot that was interrupted when the previous process ended.
+// That is the case if the database is older than the start of the WAL, and the snapshot then replaces the database.
+// While the database is closed, the lock on the WAL keeps other processes out.
 func (f *Files) finishInstall(cfg *config.Config, seams Seams) error {
 	index := f.Recovered.Start.Index
 	if f.Restored.Index >= index {

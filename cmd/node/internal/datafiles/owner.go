@@ -17,16 +17,20 @@ import (
 	"troupe/proto/urltext"
 )
 
-// CheckOwner fails if the data is that of another member than the flags describe, as on a cloned or swapped volume. Two
-// processes could then vote with one ID. A member that has only been renamed passes, and so does one that has only
-// moved: it is alone, or --initial-cluster still lists one of its peers.
+// CheckOwner returns an error if the data belongs to a different member than the flags describe. For example, m2 may
+// have been started on a clone of m1's volume. Both processes could then vote with m1's ID.
+//
+// A member that was only renamed passes, because it still has one of its stored peer URLs. A member that has only moved
+// to new URLs passes if it has kept its name, and either is the only member or --initial-cluster still lists a stored
+// member under its stored name and URL.
 func (f *Files) CheckOwner(cfg *config.Config) error {
 	members, owner := f.Restored.Membership.Members, f.Restored.Membership.Member(f.Meta.Member)
 	own := config.URLStrings(cfg.AdvertisePeerURLs)
 	if owner == nil || cfg.ForceNewCluster || shareAddress(owner.PeerURLs, own) {
 		return nil
 	}
-	listed, _ := config.ParseCluster(cfg.InitialCluster) // a member with data may have any value there
+	// The error is ignored, because a member that has data may start with any value in --initial-cluster.
+	listed, _ := config.ParseCluster(cfg.InitialCluster)
 	isListed := func(m proto.Member) bool { return shareAddress(m.PeerURLs, listed[m.Name]) }
 	if owner.Name == cfg.Name && (len(members) == 1 && len(listed) <= 1 || slices.ContainsFunc(members, isListed)) {
 		return nil
@@ -40,9 +44,10 @@ func (f *Files) CheckOwner(cfg *config.Config) error {
 		owner.Name, strings.Join(owner.PeerURLs, ","), cfg.Name, strings.Join(own, ","), owner.ID)
 }
 
-// StillAtItsAddress overrules a failure of CheckOwner: it reports whether the stored peer URL of the data's member
-// leads to this process, whatever the flags call it. No other process can then be reached as that member. An error
-// means that this could not be told, so it is worth asking again.
+// StillAtItsAddress reports whether a stored peer URL of the member that owns the data leads to this process, even
+// though the flags spell the address differently. If so, a failure of CheckOwner can be ignored, because peers cannot
+// reach any other process as that member. An error means that the result is unknown, for example after a failed DNS
+// lookup, and the caller should try again later.
 func (f *Files) StillAtItsAddress(ctx context.Context, cfg *config.Config, resolver peerurl.Resolver) (bool, error) {
 	hosts := &hostLookups{resolver: resolver, found: map[string][]netip.Addr{}}
 	for _, text := range f.Restored.Membership.Member(f.Meta.Member).PeerURLs {
@@ -59,14 +64,16 @@ func (f *Files) StillAtItsAddress(ctx context.Context, cfg *config.Config, resol
 	return false, hosts.unknown
 }
 
-// hostLookups looks each host up once, and collects the failures that leave a question open.
+// hostLookups resolves host names, and caches the results. Its field unknown collects the errors that make a result
+// inconclusive. A name that does not exist is not such an error.
 type hostLookups struct {
 	resolver peerurl.Resolver
 	found    map[string][]netip.Addr
 	unknown  error
 }
 
-// leadsTo reports whether a connection to the stored URL is known to arrive at the own one.
+// leadsTo reports whether a connection to the URL stored is known to arrive at own, which is one of this process's
+// URLs.
 func (h *hostLookups) leadsTo(ctx context.Context, stored, own *url.URL) bool {
 	switch {
 	case stored.Host == own.Host:
@@ -107,14 +114,20 @@ func (h *hostLookups) lookUp(ctx context.Context, host string) []netip.Addr {
 	return ips
 }
 
-// isLocal reports whether an address is this machine's. Listing the addresses needs AF_NETLINK, which the systemd unit
-// forbids, and with ip_nonlocal_bind any address can be bound. So it connects a UDP socket, which sends nothing, and
-// sees whether the kernel would send from the address to itself.
+// isLocal reports whether ip is an address of this machine. It connects a UDP socket to ip, which sends no packet, and
+// checks whether the kernel uses ip as the source address too.
+//
+// The two obvious methods do not work. Listing the interface addresses needs AF_NETLINK, which the systemd unit
+// forbids. Binding to ip proves nothing, because with the sysctl ip_nonlocal_bind any address can be bound.
 func isLocal(ip netip.Addr) (bool, error) {
 	const anyPort = 9
-	var from *net.UDPAddr // IPv6 prefers the destination as the source, and would accept a foreign one
+	// For IPv6 the source address stays unset. The kernel chooses a local destination as the source by itself, and it
+	// would accept an explicit source that belongs to another machine.
+	var from *net.UDPAddr
 	if ip.Is4() {
-		from = net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)) // IPv4 prefers a primary address, and checks this one
+		// For IPv4 the kernel would choose a primary address as the source. So ip is given explicitly, and the kernel rejects
+		// it unless it is local.
+		from = net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0))
 	}
 	conn, err := net.DialUDP("udp", from, net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, anyPort)))
 	switch errno, _ := errors.AsType[syscall.Errno](err); {
@@ -127,12 +140,13 @@ func isLocal(ip netip.Addr) (bool, error) {
 	return source.Addr().WithZone("") == ip.WithZone(""), errors.Join(err, conn.Close())
 }
 
-// foreignAddressErrors are how kernels say that an address is not theirs.
+// foreignAddressErrors are the errors with which kernels reject an address that does not belong to the machine.
 var foreignAddressErrors = []syscall.Errno{
 	syscall.EADDRNOTAVAIL, syscall.ENETUNREACH, syscall.EHOSTUNREACH, syscall.EINVAL, syscall.EAFNOSUPPORT,
 }
 
-// shareAddress ignores the scheme, which changes when TLS is turned on.
+// shareAddress reports whether two lists of URLs have an address in common. It ignores the scheme, which changes when
+// TLS is turned on.
 func shareAddress(a, b []string) bool {
 	address := func(url string) string { return urltext.Plain(url[strings.Index(url, ":")+1:]) }
 	return slices.ContainsFunc(a, func(url string) bool {

@@ -13,23 +13,27 @@ import (
 	"troupe/storeactor"
 )
 
-// settledChecks is how many checks in a row must find the same other files at the paths. A copy may be under way.
+// settledChecks is how many consecutive calls of CheckRefilled must find the same sizes and modification times before
+// replacement files count as complete. An operator may still be copying them.
 const settledChecks = 3
 
-// Place compares a running member's files with what their paths lead to. Files that are deleted, moved or mounted over
-// stay usable through their descriptors, but the next start would not find them.
+// Place checks whether the database and the WAL that a running member has open are still at their configured paths. If
+// the files are deleted, moved or hidden by a mount, the member can still use them through its file descriptors. But
+// its next start would not find them.
 type Place struct {
 	Config *config.Config
-	// Pinned is nil if the files are not the operating system's.
+	// Pinned is nil if the files are not on a real file system, as in a simulation.
 	Pinned   *disk.Pinned
 	Database storeactor.File
 
-	// others describes the files that CheckRefilled has last found, and unchanged counts how often in a row.
+	// others is the last result of describeFiles, and unchanged counts the consecutive calls of CheckRefilled that have
+	// seen this result.
 	others    string
 	unchanged int
 }
 
-// Pin makes the member reach its directories by their descriptors.
+// Pin opens the WAL and snapshot directories, so that the member accesses them through file descriptors instead of by
+// path.
 func (p *Place) Pin() error {
 	if p.Pinned == nil {
 		return nil
@@ -37,14 +41,16 @@ func (p *Place) Pin() error {
 	return p.Pinned.Pin(config.WalDirOf(p.Config), config.SnapDirOf(p.Config))
 }
 
-// Misplaced returns the path that is known not to lead to its open file, or "".
+// Misplaced returns the path of the database or the newest WAL segment, if that path is known not to lead to the file
+// that the member has open. Otherwise it returns "".
 func (p *Place) Misplaced() string {
 	return cmp.Or(storeactor.Misplaced(p.Database), p.Pinned.Misplaced())
 }
 
-// CheckRefilled is for a member that has left raft because its files were misplaced. It returns why the member should
-// start again: the paths lead to a database and a WAL, which are its own or were put there in place of both. Calls
-// must not overlap.
+// CheckRefilled is called periodically on a member that has left raft because its files disappeared from their paths.
+// It returns an error, which tells the operator to restart the member, once the paths hold a database and a WAL again.
+// These must be either the member's own files, or replacements for both that have stopped changing. Calls must not
+// overlap.
 func (p *Place) CheckRefilled() error {
 	found := p.describeFiles()
 	if found != p.others {
@@ -63,8 +69,8 @@ func (p *Place) CheckRefilled() error {
 	return nil
 }
 
-// describeFiles lists the database and the WAL segments at the paths, with their sizes and times. It returns "" unless
-// both are known to be there.
+// describeFiles returns a text with the path, size and modification time of the database and of each WAL segment at the
+// configured paths. It returns "" if the database or the WAL is missing or cannot be examined.
 func (p *Place) describeFiles() string {
 	entries, err := os.ReadDir(config.WalDirOf(p.Config))
 	paths := []string{config.FilePathOf(p.Config)}

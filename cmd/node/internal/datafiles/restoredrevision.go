@@ -10,41 +10,46 @@ import (
 	"troupe/raftactor"
 )
 
-// Every restore leaves its database at the same index. So if an operator copies a newly restored database beside a WAL
-// that began with an earlier restore, the two seem to fit, and the member would replay old entries over other data. A
-// crash before the first checkpoint leaves just such a pair, which must start.
+// The file member/restored-revision detects a database and a WAL that come from different restores.
 //
-// The file member/restored-revision tells them apart. It holds the revision of the database that the WAL began with, or
-// 0 if another program or release has run on them first.
+// Every restore leaves its database at the same raft index. Suppose that an operator copies a newly restored database
+// next to a used WAL that began with an earlier restore. The indexes match, so the member would replay the old entries
+// on top of different data. Indexes alone cannot reject this pair, because a restored member that crashes before its
+// first database commit has files that look the same, and that member must be able to start.
+//
+// So the file holds the revision of the restored database with which the WAL began. It holds 0 if another program or
+// release has run on the restored files first.
 
 func restoredRevisionPath(cfg *config.Config) string {
 	return filepath.Join(config.DataDir(cfg), "member", "restored-revision")
 }
 
-// FromRestore reports whether the WAL still starts where a restore has left it.
+// FromRestore reports whether the WAL still begins at the snapshot that a restore wrote, which has term 1.
 func (f *Files) FromRestore() bool {
 	return f.Recovered != nil && f.Recovered.Start.Index > 0 && f.Recovered.Start.Term == 1
 }
 
-// JustRestored reports whether the files are as a restore has left them.
+// JustRestored reports whether the database and the WAL are unchanged since a restore wrote them.
 func (f *Files) JustRestored() bool {
 	return f.Recovered != nil && walmatch.JustRestored(f.database()) && walmatch.Unused(f.Recovered)
 }
 
-// FollowedNoLeader reports whether the files are as a restore has left them, apart from elections in which the member
-// has stood itself, as it does without pre-vote.
+// FollowedNoLeader reports whether the files come from a restore and the member has not followed a leader since. Unlike
+// JustRestored, it allows for elections in which the member has voted for itself, as happens without pre-vote.
 func (f *Files) FollowedNoLeader() bool {
 	wal := f.Recovered
 	return f.JustRestored() ||
 		f.FromRestore() && wal.Last() == wal.Start.Index && wal.HardState.GetVote() == uint64(f.Meta.Member)
 }
 
-// WasRestored reports whether the files come from a restore, however long ago. A raft snapshot hides that in the WAL.
+// WasRestored reports whether the files come from a restore, however long ago. After a later raft snapshot the WAL does
+// not show that, so WasRestored also checks for the file member/restored-revision.
 func (f *Files) WasRestored() bool {
 	return f.FromRestore() || f.restoredRevision != nil && f.Recovered != nil && f.Recovered.Start.Index > 0
 }
 
-// NoteRestoredRevision runs before raft starts. A member that cannot write the note serves all the same.
+// NoteRestoredRevision reads member/restored-revision, and writes that file if needed after a restore. It is called
+// before raft starts. A failure is only logged, and does not keep the member from serving.
 func (f *Files) NoteRestoredRevision(cfg *config.Config, seams Seams) {
 	earlier, err := ReadSmall(seams.Disk, restoredRevisionPath(cfg))
 	f.restoredRevision = earlier
@@ -66,7 +71,8 @@ func (f *Files) NoteRestoredRevision(cfg *config.Config, seams Seams) {
 	}
 }
 
-// checkRestoredRevision refuses a database that has just been restored, beside a WAL that has been used with another.
+// checkRestoredRevision returns an error if the database has just been restored, but the WAL has already been used with
+// the database of a different restore.
 func (f *Files) checkRestoredRevision(cfg *config.Config, seams Seams, wal *raftactor.Recovered) error {
 	if !walmatch.JustRestored(f.database()) || walmatch.Unused(wal) {
 		return nil

@@ -10,7 +10,8 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// RetentionFile is member/retention, as a storeactor.RetentionFile.
+// RetentionFile implements storeactor.RetentionFile with the file member/retention, which keeps the ages of revisions
+// for automatic compaction across restarts.
 type RetentionFile struct {
 	Config *config.Config
 	Disk   raftactor.Disk
@@ -23,8 +24,9 @@ func retentionPath(cfg *config.Config) string {
 // Read implements storeactor.RetentionFile.
 func (f RetentionFile) Read() ([]byte, error) { return ReadSmall(f.Disk, retentionPath(f.Config)) }
 
-// Write implements storeactor.RetentionFile. Unlike WriteSmall, it works on a full disk, and does not bring back a data
-// directory that was moved away. A torn write only delays a compaction.
+// Write implements storeactor.RetentionFile. It overwrites the file in place instead of calling WriteSmall. So it works
+// on a full disk, and does not recreate a data directory that was moved away. The write is not atomic, but a torn write
+// only delays a compaction.
 func (f RetentionFile) Write(content []byte) error {
 	file, err := f.Disk.Open(retentionPath(f.Config))
 	if errors.Is(err, fs.ErrNotExist) {

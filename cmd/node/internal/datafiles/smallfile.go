@@ -13,7 +13,8 @@ import (
 
 const smallFileBytesMax = 64 << 10
 
-// ReadSmall returns what WriteSmall has written, or nothing.
+// ReadSmall returns the content of a file that WriteSmall has written. It returns nil and no error if the file does not
+// exist.
 func ReadSmall(d raftactor.Disk, path string) ([]byte, error) {
 	file, err := d.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -28,7 +29,7 @@ func ReadSmall(d raftactor.Disk, path string) ([]byte, error) {
 	return content, nil
 }
 
-// DraftSuffix ends the name under which WriteSmall writes a file before it renames it.
+// DraftSuffix is the suffix of the temporary file that WriteSmall writes and then renames.
 const DraftSuffix = ".tmp"
 
 // WriteSmall replaces a file atomically and durably.
@@ -42,7 +43,8 @@ func WriteSmall(d raftactor.Disk, path string, content []byte) error {
 	return d.SyncDir(filepath.Dir(path), disk.CreateDir)
 }
 
-// WriteDraft is the first step of WriteSmall.
+// WriteDraft writes and syncs the temporary file path+DraftSuffix, without renaming it. This is the first step of
+// WriteSmall.
 func WriteDraft(d raftactor.Disk, path string, content []byte) error {
 	if err := d.MakeDir(filepath.Dir(path)); err != nil {
 		return err

@@ -8,11 +8,14 @@ import (
 	"troupe/raftactor"
 )
 
-// recordSyncs makes the WAL note how far it is durable, by which a later start tells lost records from a torn write.
+// recordSyncs makes the WAL record, in raftactor.SyncPointFile, how far it has been synced. A later start uses that
+// file to distinguish the loss of synced records from a harmless torn write. With --unsafe-no-fsync, the file is
+// deleted instead.
 func (f *Files) recordSyncs(cfg *config.Config, seams Seams) {
 	var err error
 	if dir := dirOf(cfg, seams.Disk); dir.SeparateWAL() {
-		// Left by a WAL that was moved, it would make a start without --wal-dir look like damage.
+		// If the WAL was moved to --wal-dir, its sync point file may remain in the default directory. That file would make a
+		// later start without --wal-dir look like a corrupt WAL.
 		err = seams.Disk.RemoveAll(filepath.Join(dir.DefaultWAL(), raftactor.SyncPointFile))
 	}
 	if cfg.UnsafeNoFsync {

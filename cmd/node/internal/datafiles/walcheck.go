@@ -26,8 +26,9 @@ func dirOf(cfg *config.Config, d raftactor.Disk) walmatch.Dir {
 	return walmatch.Dir{Disk: d, Data: config.DataDir(cfg), WAL: cfg.WALDir}
 }
 
-// checkLoneWAL handles a WAL without a database, before an empty database is created for it. As in etcd, a WAL that
-// holds the whole history rebuilds the database.
+// checkLoneWAL checks a WAL whose database file is missing, before an empty database is created. As in etcd, the member
+// may start if the WAL holds all entries since the bootstrap, and the database is then rebuilt from the WAL. It may
+// also start if a leader's snapshot is about to be installed. Otherwise checkLoneWAL returns an error.
 func checkLoneWAL(cfg *config.Config, log zerolog.Logger) error {
 	if _, err := os.Lstat(config.FilePathOf(cfg)); proto.IsIOFailure(err) {
 		return err
@@ -107,8 +108,11 @@ func (f *Files) checkWAL(cfg *config.Config, seams Seams, wal *raftactor.Recover
 		config.FilePathOf(cfg), err, advice)
 }
 
-// checkIdentity refuses a --wal-dir of another member of the same cluster, whose vote this process would cast a second
-// time. It takes both the name and the peer URLs of a different member as proof: either alone can be changed.
+// checkIdentity returns an error if --wal-dir holds the WAL of another member of the same cluster. If m2 started on
+// m1's WAL, for example, two processes would vote as m1.
+//
+// The check fails only if both the name and the peer URLs in the flags match a member other than the WAL's owner. One
+// of the two is not proof enough, because an operator may change a member's name or its URLs.
 func checkIdentity(cfg *config.Config, id proto.MemberID, m *proto.Membership) error {
 	owner := m.Member(id)
 	if cfg.WALDir == "" || cfg.ForceNewCluster || owner == nil || owner.Name == cfg.Name {
@@ -126,8 +130,9 @@ func checkIdentity(cfg *config.Config, id proto.MemberID, m *proto.Membership) e
 	return nil
 }
 
-// supplyRestoredWAL creates the WAL of a restored database that has none, which is what a restore without --wal-dir
-// leaves. It reports false if the database has been used, or if the member's identity is in doubt.
+// supplyRestoredWAL creates the WAL for a freshly restored database that has none, and reports whether it has done so.
+// This is needed if the member has --wal-dir but the restore was run without that flag. It returns false if the
+// database has been used since the restore, or if the member's ID cannot be determined with certainty.
 func (f *Files) supplyRestoredWAL(cfg *config.Config, seams Seams, plan Planner) (bool, error) {
 	dir, db := dirOf(cfg, seams.Disk), f.database()
 	if !walmatch.JustRestored(db) {
@@ -143,10 +148,11 @@ func (f *Files) supplyRestoredWAL(cfg *config.Config, seams Seams, plan Planner)
 			return false, nil
 		}
 		meta = second.Meta
-	} else if cfg.InitialClusterState == config.StateAuto { // whose IDs do not follow from the flags
+		// In auto mode, member IDs are random and cannot be derived from the flags.
+	} else if cfg.InitialClusterState == config.StateAuto {
 		return false, nil
 	} else {
-		// The plan fails if a peer knows that this member has run before.
+		// plan fails if a peer reports that this member has run before.
 		p, err := plan(false)
 		if err != nil || p.Joining || p.Cluster != meta.Cluster {
 			return false, err
@@ -161,8 +167,9 @@ func (f *Files) supplyRestoredWAL(cfg *config.Config, seams Seams, plan Planner)
 	return true, nil
 }
 
-// removeDuplicateWAL deletes the unused WAL that a restore put into the data directory, once --wal-dir holds the same.
-// After a crash before the database's first commit, it would make the WAL in use look older than the restore.
+// removeDuplicateWAL deletes the unused WAL that a restore wrote into the data directory, once --wal-dir holds an
+// identical WAL. Otherwise, after a crash before the database's first commit, the unused WAL would make the WAL in
+// --wal-dir look like a leftover from before the restore.
 func removeDuplicateWAL(dir walmatch.Dir) error {
 	names, err := dir.Disk.List(dir.DefaultWAL())
 	for _, name := range names {
@@ -176,13 +183,14 @@ func removeDuplicateWAL(dir walmatch.Dir) error {
 	return dir.Disk.SyncDir(dir.DefaultWAL(), disk.OpenDir)
 }
 
-// missingWAL explains why a database that has applied entries does not start without its WAL.
+// missingWAL returns the error, with advice, for a database that has applied entries but whose WAL is missing.
 func (f *Files) missingWAL(cfg *config.Config, seams Seams) error {
 	dir, db := dirOf(cfg, seams.Disk), f.database()
 	if err := dir.LostWAL(db); err != nil {
 		return err
 	}
-	dir.WAL = dir.WALDir() // salvage accepts a missing WAL directory only if it is named
+	// The salvage command in the advice accepts a missing WAL directory only if it names that directory explicitly.
+	dir.WAL = dir.WALDir()
 	advice := "check --wal-dir and that its volume is mounted, or bring the log back, or "
 	switch {
 	case dir.SecondWAL(db) != nil:

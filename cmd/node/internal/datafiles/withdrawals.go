@@ -9,20 +9,28 @@ import (
 	"troupe/storeactor"
 )
 
-// A member that finds no quorum after a restart serves its own data, up to the commit index in its WAL. That index is
-// written late. Suppose that m1 acknowledges `auth enable`, and all members lose power. m1 restarts alone, and has the
-// entry but not its commit: it would give the whole database to anybody. It cannot apply the entry either, which may
-// never have been committed. So it serves nothing until a quorum has decided, as etcd does after every restart.
-// --force-new-cluster decides in the quorum's place, and keeps the entry.
+// A withdrawal is a raft entry that may take access away from a client, such as `auth enable` or the deletion of a
+// user.
+//
+// A restarted member that finds no quorum normally serves its local data, up to the commit index in its WAL. But the
+// commit index reaches the WAL later than the entries do. Suppose that m1 acknowledges `auth enable`, and then all
+// members lose power. m1 restarts alone. Its WAL has the entry, but not the commit index that covers it. If m1 served
+// its data without the entry, anybody could read the whole database. m1 cannot apply the entry either, because the
+// entry may never have been committed.
+//
+// So a member with such an entry serves nothing until a quorum has committed or replaced the entry, as etcd does after
+// every restart. With --force-new-cluster there is no such quorum, and the member keeps the entry.
 
-// UnconfirmedWithdrawals has the indexes of the last entries that may end somebody's access, among those beyond the
-// WAL's commit index at the start. An index is 0 if there is none.
+// UnconfirmedWithdrawals holds the indexes of the last WAL entries that may take access away from a client, and that
+// were beyond the WAL's commit index when the member started. An index is 0 if there is no such entry.
 type UnconfirmedWithdrawals struct {
-	// enable matters while authentication is off, and other while it is on.
+	// enable is the index of the last AuthEnable entry, and matters while authentication is off. other is the index of the
+	// last other entry that may take access away, and matters while authentication is on.
 	enable, other proto.Index
 }
 
-// UnconfirmedWithdrawals finds none in a new WAL.
+// UnconfirmedWithdrawals searches the WAL beyond its commit index for entries that may take access away from a client.
+// For a newly created WAL it returns the zero value.
 func (f *Files) UnconfirmedWithdrawals() (found UnconfirmedWithdrawals) {
 	wal := f.Recovered
 	if wal == nil {
@@ -41,7 +49,8 @@ func (f *Files) UnconfirmedWithdrawals() (found UnconfirmedWithdrawals) {
 	return found
 }
 
-// MissingFrom reports whether state may still admit somebody whose access was withdrawn.
+// MissingFrom reports whether state has not yet applied the relevant entry of u. Serving that state could give access
+// to a client that has lost it.
 func (u UnconfirmedWithdrawals) MissingFrom(state *storeactor.State) bool {
 	if state.AuthEnabled {
 		return state.Applied < u.other

@@ -10,8 +10,8 @@ import (
 	"troupe/cmd/internal/walmatch"
 )
 
-// HasTakenWrites reports whether a key, a lease or a user may have changed since the files were founded or restored.
-// After a crash, the first writes may be only in the WAL.
+// HasTakenWrites reports whether a key, a lease or a user may have changed since the bootstrap or the restore that
+// created the files. It also searches the WAL, because after a crash the first writes may be only there.
 func (f *Files) HasTakenWrites() bool {
 	if f.Restored.Revision() > 1 && string(f.restoredRevision) != f.revisionText() {
 		return true
@@ -32,7 +32,7 @@ func (f *Files) HasServedKeys() bool {
 		f.logHas(func(r *pb.InternalRaftRequest) bool { return r.Put != nil || r.Txn != nil })
 }
 
-// logHas searches the requests of the WAL.
+// logHas reports whether match returns true for any request in the WAL.
 func (f *Files) logHas(match func(*pb.InternalRaftRequest) bool) bool {
 	return f.Recovered != nil && slices.ContainsFunc(f.Recovered.Entries, func(e *raftpb.Entry) bool {
 		var r pb.InternalRaftRequest
