@@ -1,8 +1,9 @@
-// Package discovery implements etcd's v3 discovery protocol, in which the founding members of a cluster find each other
-// through another cluster.
+// Package discovery implements etcd's v3 discovery protocol, in which the initial members of a new cluster find each
+// other through another etcd cluster, the discovery service.
 //
-// The operator writes the number of members to /_etcd/registry/TOKEN/_config/size. Each member writes
-// "name=url[,name=url]" to /_etcd/registry/TOKEN/members/ID. The first to register, up to that number, are the cluster.
+// The operator writes the number of members to /_etcd/registry/TOKEN/_config/size. Each member registers by writing
+// "name=url[,name=url]" to /_etcd/registry/TOKEN/members/ID. The members that register first, up to that number, form
+// the cluster.
 package discovery
 
 import (
@@ -42,14 +43,15 @@ type Config struct {
 	Logger   zerolog.Logger
 }
 
-// permanentErrors need an operator; every other error is retried.
+// permanentErrors are the errors that only an operator can fix. Discover retries after every other error.
 var permanentErrors = []error{
 	errSizeNotFound, errBadSize, errFull, errDuplicateName,
 	rpctypes.ErrAuthFailed, rpctypes.ErrUserEmpty, rpctypes.ErrPermissionDenied,
 }
 
-// Discover registers the local member and returns the cluster in the syntax of --initial-cluster. It waits for the
-// service and for the other members until ctx ends. Registering again keeps the member's position.
+// Discover registers the local member with the discovery service, and returns the new cluster in the syntax of
+// --initial-cluster. It waits until the service is reachable and all members have registered, or until ctx ends. A
+// member that registers again, as after a restart, keeps its place in the order of registration.
 func Discover(ctx context.Context, c *Config) (string, error) {
 	clientConfig, err := clientv3.NewClientConfig(&c.Client, zap.NewNop())
 	if err != nil {
@@ -125,8 +127,8 @@ func (c *Config) attempt(ctx context.Context, clientConfig *clientv3.Config) (st
 	}
 }
 
-// checkAdmission refuses a member that came too late. It also refuses equal names, which the syntax of the initial
-// cluster would merge into one member.
+// checkAdmission returns an error if the cluster is already full without the local member. It also returns an error if
+// two registrations have the same name, because the syntax of --initial-cluster would merge them into one member.
 func checkAdmission(members []registration, local registration, size int) error {
 	others := slices.DeleteFunc(slices.Clone(members), func(m registration) bool { return m.key == local.key })
 	if len(others) == size {

@@ -22,7 +22,7 @@ var (
 type registry struct {
 	client  *clientv3.Client
 	root    string
-	timeout time.Duration // of one request
+	timeout time.Duration // limits each request
 }
 
 // registration is one member's entry in the registry.
@@ -75,7 +75,7 @@ func (r registry) register(ctx context.Context, member registration) error {
 	return nil
 }
 
-// waitForChange returns when a registration has changed after the revision.
+// waitForChange blocks until any member's registration changes after the given revision.
 func (r registry) waitForChange(ctx context.Context, revision int64) error {
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
 	defer cancel()
