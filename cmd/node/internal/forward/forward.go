@@ -1,5 +1,5 @@
-// Package forward runs a call on whichever member leads, retrying across failures and leader changes. It is for calls
-// that are safe to repeat.
+// Package forward runs a call on the current leader, whether that is the local member or a peer. It retries after
+// failures and leader changes, so it is only for calls that are safe to repeat.
 package forward
 
 import (
@@ -26,25 +26,27 @@ const (
 type Config struct {
 	Status     func() *proto.RaftStatus
 	Membership func() *proto.Membership
-	// WhileLeader is raftactor.Client.WhileLeader.
+	// WhileLeader returns a context that ends when the given member stops being the leader. It is
+	// raftactor.Client.WhileLeader.
 	WhileLeader func(context.Context, proto.MemberID) (context.Context, context.CancelFunc)
-	// Detached reports that the member has left raft, so that Status no longer follows the leader.
+	// Detached reports whether this member has left raft. In that case, the leader in Status is not updated any more.
 	Detached func() bool
 	// Timeout limits a call with all its attempts.
 	Timeout time.Duration
-	// CallsMax is how many calls run at a time. Others wait in order, within Timeout.
+	// CallsMax is how many calls may run concurrently. Further calls wait in order, and the wait counts toward Timeout.
 	CallsMax int
-	// Calls counts the calls in Do, whether they wait for a slot, in a batch or for the leader.
+	// Calls counts the calls that are inside Do, including those that wait for a free slot, in a batch or for a leader.
 	Calls *atomic.Int64
 	Log   zerolog.Logger
 }
 
-// Call is one call in its local and its remote form. Both run in the goroutine of Do.
+// Call holds two implementations of one operation: Local for when this member is the leader, and Remote for when a peer
+// is. Both run in the goroutine that has called Do.
 type Call struct {
-	// Local runs while this member leads. Its result is final unless it is NotLeader.
+	// Local runs if this member is the leader. Do retries only if Local returns the error NotLeader.
 	Local     func(ctx context.Context) error
 	NotLeader error
-	// Remote asks the leader at one of its peer URLs. Every error leads to another attempt.
+	// Remote sends the call to one of the leader's peer URLs. Do retries after every error.
 	Remote func(ctx context.Context, peerURL string) error
 }
 
@@ -52,11 +54,13 @@ type Call struct {
 type Forwarder struct {
 	cfg   Config
 	slots chan struct{}
-	// firstURL is the position of the peer URL that answered last, so that an unreachable one does not delay every call.
+	// firstURL is the index of the leader's peer URL that last responded. Calls try it first, so that an unreachable URL
+	// does not delay every call.
 	firstURL atomic.Int64
-	// guess is the position of the member that answered a detached one last.
+	// guess is the index, in the member list, of the last member that responded in askEach. askEach tries it first.
 	guess atomic.Int64
-	// warnings is separate from the logger, whose own sampler implements the log level.
+	// warnings limits the rate of warnings about timeouts. It cannot be attached to the logger, because the logger's one
+	// sampler already implements the log level.
 	warnings zerolog.BurstSampler
 }
 
@@ -66,8 +70,8 @@ func New(cfg Config) *Forwarder {
 		warnings: zerolog.BurstSampler{Burst: 1, Period: warningPeriod}}
 }
 
-// Do repeats a call until a leader has answered. After the timeout it returns raftactor.ErrNoLeader if no leader is
-// known and raftactor.ErrTimeout otherwise. If ctx ends first, it returns its cause.
+// Do retries call until a leader has responded. When Config.Timeout has passed, Do returns raftactor.ErrNoLeader if no
+// leader is known, and raftactor.ErrTimeout otherwise. If ctx ends first, Do returns context.Cause(ctx).
 func (f *Forwarder) Do(ctx context.Context, call Call) error {
 	f.cfg.Calls.Add(1)
 	defer f.cfg.Calls.Add(-1)
@@ -99,7 +103,8 @@ func (f *Forwarder) Do(ctx context.Context, call Call) error {
 	return raftactor.ErrTimeout
 }
 
-// attempt tries the current leader once and pauses after a failure. A leader change ends a remote call or a pause.
+// attempt runs call once on the current leader, and pauses if the call must be retried. A change of leader interrupts
+// both a remote call and the pause.
 func (f *Forwarder) attempt(ctx context.Context, call Call) (done bool, err error) {
 	status := f.cfg.Status()
 	sameLeader, cancel := f.cfg.WhileLeader(ctx, status.Leader)
@@ -121,7 +126,8 @@ func (f *Forwarder) attempt(ctx context.Context, call Call) (done bool, err erro
 	return done, err
 }
 
-// askEach tries the other members until one answers, which only the leader does. Each gets its part of the timeout.
+// askEach is for a member that has left raft, and so cannot know the leader. It sends call to the other members in turn
+// until one succeeds, which only the leader can. Each member gets an equal share of the timeout.
 func (f *Forwarder) askEach(ctx context.Context, self proto.MemberID, call Call) error {
 	members := f.cfg.Membership().Members
 	first := int(f.guess.Load())

@@ -11,12 +11,14 @@ import (
 )
 
 const (
-	// batchPause is how long a batch gathers renewals, for each request that is out. At a round trip of 600 ms, and as
-	// much for the leader's confirmation, that makes about 35 requests and a wait of 35 ms.
+	// batchPause determines how long a new batch collects renewals: one batchPause for each request that is in flight. For
+	// example, with a round trip of 600 ms, and another 600 ms for the leader to confirm its leadership, about 35 requests
+	// are in flight and a batch waits 35 ms.
 	batchPause = time.Millisecond
-	// singlesMax bounds the requests for one lease each, and so the connections to a leader that takes no batches.
+	// singlesMax limits the concurrent requests that renew a single lease. It thereby limits the connections to a leader
+	// that does not support batches.
 	singlesMax = 1024
-	// unsupportedFor is how long such a leader is not asked again.
+	// unsupportedFor is how long Renewals sends no batches to a leader that has rejected a batch as unsupported.
 	unsupportedFor = 10 * time.Second
 )
 
@@ -28,22 +30,23 @@ type Leader interface {
 	RenewMany(ctx context.Context, peerURL string, ids []proto.LeaseID) ([]int64, error)
 }
 
-// Renewals sends lease renewals to the leader. Those that arrive while a request is out share one, so their number
-// does not depend on the round trip, and does not take a connection each. It is safe for concurrent use.
+// Renewals sends lease renewals to the leader. Renewals that arrive while a request is in flight are combined into one
+// batch. So the round-trip time does not limit the rate of renewals, and they do not need one connection each. It is
+// safe for concurrent use.
 type Renewals struct {
 	leader  Leader
 	singles chan struct{} // semaphore
 
 	mu  sync.Mutex
 	out int
-	// open is the batch that takes further renewals, or nil.
+	// open is the batch that has not been sent yet and accepts further renewals, or nil.
 	open *batch
-	// unsupported is the URL that last refused a batch.
+	// unsupported is the last peer URL that rejected a batch as unsupported, and unsupportedAt is when it did.
 	unsupported   string
 	unsupportedAt time.Time
 }
 
-// batch is one request. Its context ends when nobody waits for it any more.
+// batch is one request that renews several leases. Its context ends when the last caller has stopped waiting for it.
 type batch struct {
 	url     string
 	ids     []proto.LeaseID
@@ -57,12 +60,12 @@ type batch struct {
 	err  error
 }
 
-// NewRenewals returns Renewals that run no goroutine between calls.
+// NewRenewals returns a Renewals for the given client. It runs no goroutine between calls.
 func NewRenewals(leader Leader) *Renewals {
 	return &Renewals{leader: leader, singles: make(chan struct{}, singlesMax)}
 }
 
-// Renew makes one attempt, as peerapi.Client.Renew does.
+// Renew makes one attempt to renew a lease at the leader's peer URL, and returns the TTL, like peerapi.Client.Renew.
 func (r *Renewals) Renew(ctx context.Context, url string, id proto.LeaseID) (int64, error) {
 	b, position := r.join(url, id)
 	if b == nil {
@@ -98,7 +101,9 @@ func (r *Renewals) single(ctx context.Context, url string, id proto.LeaseID) (in
 	}
 }
 
-// join adds a renewal to the open batch. It returns nil if the caller is to send it alone, and counts that as out.
+// join adds a renewal to the open batch, and returns the batch and the renewal's position in it. It returns nil if the
+// caller must send the renewal in a request of its own. That request is already counted in r.out, so the caller must
+// call ended afterwards.
 func (r *Renewals) join(url string, id proto.LeaseID) (b *batch, position int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -164,7 +169,8 @@ func (r *Renewals) send() {
 	}()
 }
 
-// ended counts the end of a request. The open batch need not wait for the last one.
+// ended records that a request has finished. If no other request is in flight, it sends the open batch without waiting
+// for the batch's timer.
 func (r *Renewals) ended() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
