@@ -1,9 +1,9 @@
-// Package hashcheck detects members whose keys have diverged by comparing their hashes: at a member's start,
-// periodically, and after compactions. This file gathers the hashes and result.go decides.
+// Package hashcheck detects members whose keys have diverged, by comparing the members' hashes. It checks at a member's
+// start, periodically, and after compactions. hashcheck.go collects the hashes, and result.go evaluates them.
 //
-// A CORRUPT alarm stops the cluster, so only positive evidence counts. A peer that is unreachable, behind or at another
-// compaction revision is skipped. A mismatch must also be seen twice: when no key is live, etcd's hash depends on how
-// far a running compaction has come.
+// A CORRUPT alarm stops the cluster, so the checks raise it only for a proven mismatch. They skip a peer that is
+// unreachable, is behind, or has a different compaction revision. A mismatch must also be observed twice, because
+// etcd's hash can differ temporarily: when all keys are deleted, it depends on the progress of a running compaction.
 package hashcheck
 
 import (
@@ -22,16 +22,17 @@ import (
 	"troupe/raftactor/transport/peerapi"
 )
 
-// recheckPause separates the two observations of a mismatch.
+// recheckPause is the time between finding a mismatch and comparing the hashes again to confirm it.
 const recheckPause = time.Second
 
-// keepAllCopies goes with every mismatch. A majority proves nothing, because a snapshot spreads its sender's damage.
+// keepAllCopies is the advice in every report of a mismatch. Even the majority may have the wrong data, because a
+// corrupt member's snapshot copies the corruption to the members that receive it.
 const keepAllCopies = "no checksum says which side is right, so delete no member's data; see docs/split.md"
 
 // ErrInconsistent is the failure of the initial check.
 var ErrInconsistent = errors.New("found data inconsistency with peers")
 
-// Cluster is the local member and its way to the peers.
+// Cluster gives the Checker access to the local member and to its peers.
 type Cluster interface {
 	// Peers returns the other members.
 	Peers() []proto.Member
@@ -55,11 +56,12 @@ type Checker struct {
 	Cluster Cluster
 	Log     zerolog.Logger
 
-	// verified is the latest compaction on whose hash all members agreed.
+	// verified is the revision of the latest compaction for which all members had the same hash.
 	verified proto.Revision
 }
 
-// Initial returns ErrInconsistent if this member must not serve clients.
+// Initial compares this member's hash with its peers' at the start. It returns ErrInconsistent if a peer's hash differs
+// and no majority agrees with this member, which must then not serve clients.
 func (c *Checker) Initial(ctx context.Context) error {
 	c.Log.Info().Msg("starting initial corruption check")
 	var s memberHashes
@@ -104,8 +106,9 @@ func (c *Checker) Periodic(ctx context.Context) error {
 	return c.raise(ctx, corrupt, s)
 }
 
-// Compactions compares the hashes of the compactions that are not verified yet, newest first, and raises alarms. It
-// stops at the first one that is conclusive.
+// Compactions compares the members' hashes of the compactions that are not verified yet, newest first. It stops at the
+// first compaction on which all members agree, or for which it finds a mismatch. For a mismatch it raises the CORRUPT
+// alarm.
 func (c *Checker) Compactions(ctx context.Context) error {
 	c.Log.Info().Msg("starting compact hash check")
 	hashes, err := c.Cluster.CompactionHashes(ctx)
@@ -143,7 +146,8 @@ func (c *Checker) Compactions(ctx context.Context) error {
 	return nil
 }
 
-// confirmed returns the members that two observations in a row suspect.
+// confirmed calls observe, and calls it again after recheckPause if the first call returns suspected members. It
+// returns the members that both calls have returned.
 func confirmed(ctx context.Context, observe func() ([]proto.MemberID, error)) ([]proto.MemberID, error) {
 	first, err := observe()
 	if err != nil || len(first) == 0 {
@@ -171,7 +175,7 @@ func (c *Checker) gatherCurrent(ctx context.Context) (memberHashes, error) {
 	return c.gather(ctx, own), ctx.Err()
 }
 
-// gather asks all peers at once for their hash at the revision of this member's.
+// gather requests the hash at own.Revision from all peers concurrently. own is this member's hash.
 func (c *Checker) gather(ctx context.Context, own peerapi.Hash) memberHashes {
 	peers := c.Cluster.Peers()
 	s := memberHashes{self: c.Self, hashes: map[proto.MemberID]peerapi.Hash{c.Self: own}, members: len(peers) + 1}

@@ -7,20 +7,20 @@ import (
 	"troupe/raftactor/transport/peerapi"
 )
 
-// wholeCluster is the member ID of an alarm that cannot name the corrupt member.
+// wholeCluster is the member ID in a CORRUPT alarm when hashes differ but the corrupt member cannot be identified.
 const wholeCluster proto.MemberID = 0
 
 // memberHashes is the hashes of the members at one revision. Its methods are pure.
 type memberHashes struct {
 	self proto.MemberID
-	// hashes has an entry for this member and for each peer that answered.
+	// hashes has an entry for this member and for each peer that has responded.
 	hashes map[proto.MemberID]peerapi.Hash
 	// members is the size of the cluster, learners included.
 	members int
 }
 
-// groups returns the members by their hash. It leaves out hashes that cover another range of revisions than this
-// member's, because those differ between healthy members.
+// groups groups the members by their hash. It leaves out a member whose hash covers a different range of revisions than
+// this member's hash, because such hashes differ even between healthy members.
 func (s memberHashes) groups() map[uint32][]proto.MemberID {
 	own, groups := s.hashes[s.self], make(map[uint32][]proto.MemberID)
 	for id, h := range s.hashes {
@@ -43,8 +43,9 @@ func (s memberHashes) peersCompared() int {
 	return max(0, count-1)
 }
 
-// outliers returns, in order, the members whose hash differs from that of a majority of the cluster. Without a majority
-// it returns those that differ from this member. An alarm names them as etcd's does, although they may be right.
+// outliers returns the sorted IDs of the members whose hash differs from the hash of a majority of the cluster. If no
+// hash has a majority, it returns the members whose hash differs from this member's, and majority is false. As in etcd,
+// a CORRUPT alarm names the outliers, although their data may be the correct data.
 func (s memberHashes) outliers() (ids []proto.MemberID, majority bool) {
 	groups, reference := s.groups(), s.hashes[s.self].Sum
 	for sum, members := range groups {
@@ -69,8 +70,9 @@ func (s memberHashes) initialSuspects() []proto.MemberID {
 	return nil
 }
 
-// periodicSuspects returns the outliers and the peers that are ahead of the cluster. The revisions must come from a
-// linearizable read that began after the peers had answered.
+// periodicSuspects returns the outliers, and the peers that report a higher revision or compaction revision than the
+// cluster has. The arguments must come from a linearizable read that began after the peers responded, so that no
+// healthy peer can be ahead of them.
 func (s memberHashes) periodicSuspects(current, compacted proto.Revision) []proto.MemberID {
 	ids, _ := s.outliers()
 	for id, h := range s.hashes {
