@@ -9,8 +9,8 @@ import (
 	"troupe/proto"
 )
 
-// AnyOtherVoter asks all other voters at all their peer URLs at once, and reports whether one says yes within the
-// timeout.
+// AnyOtherVoter calls ask concurrently for every peer URL of every voter except self. It reports whether any call
+// returns true within the timeout.
 func AnyOtherVoter(ctx context.Context, members *proto.Membership, self proto.MemberID, timeout time.Duration,
 	ask func(ctx context.Context, id proto.MemberID, peerURL string) bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -19,7 +19,8 @@ func AnyOtherVoter(ctx context.Context, members *proto.Membership, self proto.Me
 	return AnyURL(ctx, slices.DeleteFunc(slices.Clone(members.Members), notAsked), ask)
 }
 
-// AnyURL asks members at all their peer URLs at once, and reports whether one says yes.
+// AnyURL calls ask concurrently for every peer URL of the members, and reports whether any call returns true. The first
+// such call cancels the others.
 func AnyURL(ctx context.Context, members []proto.Member,
 	ask func(ctx context.Context, id proto.MemberID, peerURL string) bool) (yes bool) {
 	ctx, cancel := context.WithCancel(ctx)

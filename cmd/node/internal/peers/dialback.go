@@ -14,44 +14,51 @@ import (
 	"troupe/raftactor/transport/peerapi"
 )
 
-// dialBackMax outlasts two DNS caches of 30 s in a row, such as CoreDNS and a cache on the node.
+// dialBackMax is the longest time for which a restarted member waits for the other voters to dial it. It covers the
+// expiry of two DNS caches of 30 s in a row, such as CoreDNS and a cache on the node.
 const dialBackMax = 90 * time.Second
 
-// unresolvedMax replaces dialBackMax for a name without an address. A cache may remember that for 30 s too. But two
-// waits pass before a rolling restart stops a third member, and together they outlast it.
+// unresolvedMax is the limit of the wait, instead of dialBackMax, if a voter's DNS lookup finds no address at all for
+// this member. A DNS cache may keep such a negative result for 30 s too. A shorter limit is still enough: two members
+// wait in turn before a rolling restart stops the third, and two waits together exceed 30 s.
 const unresolvedMax = 20 * time.Second
 
-// DialBackPause separates two calls of DialBack.AskVoters, and askVotersMax bounds one.
+// DialBackPause is the pause between two calls of DialBack.AskVoters, and askVotersMax is the timeout of one call.
 const (
 	DialBackPause = 2 * time.Second
 	askVotersMax  = 5 * time.Second
 )
 
-// DialBack keeps a rolling restart from going on while the other voters still have this member's old address.
+// DialBack holds up a rolling restart while the other voters still resolve this member's name to its old address.
 //
-// Two members work together if either can dial the other. So m3, restarted at a new address, serves at once, although
-// a DNS cache still has its old one. If m2 is restarted now, m2 and m3 cannot dial each other, and stopping m1 loses
-// the quorum. m3 therefore fails /readyz until every voter that it reaches has dialed it.
+// Two members can communicate if either can dial the other. Suppose that m3 restarts at a new address. It dials its
+// peers and serves at once, although a DNS cache still has its old address. If m2 now restarts at a new address too,
+// neither m2 nor m3 can dial the other, and stopping m1 next loses the quorum. To prevent that, m3 fails /readyz until
+// every voter that it can reach has dialed it back.
 //
-// The wait must cause no outage itself. It refuses no request, and a voter that is down or cut off counts only until
-// the first dial has failed. The leader does not wait, so a cluster with a quorum has a ready member, also after all
-// have restarted. A firewall may block one direction for good, so the wait ends after dialBackMax. Once over, it does
-// not begin again.
+// The wait must not cause an outage itself:
 //
-// Some headless Services publish a pod's name only while it is ready, so that the voters in turn wait for m3. The wait
-// is therefore shorter if one of them finds no address for the name. m3 has to ask them: its own lookup would succeed,
-// because a pod has its name in /etc/hosts.
+//   - The member rejects no request because of the wait.
+//   - The member waits for a voter that is down or cut off only until its first attempt to dial that voter has failed.
+//   - The leader does not wait. So a cluster with a quorum has a ready member, even after all members have restarted.
+//   - The wait ends after dialBackMax, because a firewall may block one direction permanently.
+//   - Once the wait has ended, it does not begin again.
+//
+// Some headless Kubernetes Services publish a pod's name only while the pod is ready. The voters then cannot dial m3
+// until m3 stops waiting for them. So the wait is limited to unresolvedMax if a voter finds no address for m3's name.
+// m3 has to query the voters for that. Its own lookup would succeed, because a pod has its name in /etc/hosts.
 type DialBack struct {
-	// OneWay is transport.Transport.OneWay.
+	// OneWay reports whether this member can reach a peer that has not connected back. It is transport.Transport.OneWay.
 	OneWay func(proto.MemberID) bool
-	// Status asks a peer.
+	// Status requests a peer's status.
 	Status func(ctx context.Context, id proto.MemberID, peerURL string) (peerapi.Status, error)
 
 	over       atomic.Bool
 	unresolved atomic.Bool
 }
 
-// AskVoters finds out whether an awaited voter has no address for this member. It asks nobody once the wait is over.
+// AskVoters queries the voters that have not dialed this member yet, and records whether any of them finds no DNS
+// address for this member. It does nothing once the wait is over.
 func (d *DialBack) AskVoters(ctx context.Context, self proto.MemberID, members *proto.Membership,
 	uptime time.Duration) {
 	if d.over.Load() || uptime >= dialBackMax || members == nil {
@@ -67,7 +74,8 @@ func (d *DialBack) AskVoters(ctx context.Context, self proto.MemberID, members *
 	d.unresolved.Store(AnyOtherVoter(ctx, members, self, askVotersMax, lacksAddress))
 }
 
-// Awaited says which voter a serving member waits for, or returns "". It is safe for concurrent use.
+// Awaited returns a message that names a voter which has not dialed this member yet. It returns "" if the member need
+// not wait any longer. It is safe for concurrent use.
 func (d *DialBack) Awaited(raft *proto.RaftStatus, members *proto.Membership, uptime time.Duration) string {
 	self := members.Member(raft.Member)
 	if d.over.Load() || self == nil || self.IsLearner {

@@ -9,13 +9,15 @@ import (
 	"troupe/raftactor/transport/peerapi"
 )
 
-// The leader's answer about its disk is reused for leaderSpaceAge. The question may take leaderSpaceTimeout.
+// leaderSpaceAge is how long the leader's response about its disk space is cached. leaderSpaceTimeout is the timeout of
+// the request.
 const (
 	leaderSpaceAge     = 500 * time.Millisecond
 	leaderSpaceTimeout = 2 * time.Second
 )
 
-// LeaderSpace finds out whether a write that this member has no space for would succeed on another.
+// LeaderSpace checks whether the leader has free disk space. If so, a write that this member rejects for lack of space
+// could succeed on another member.
 type LeaderSpace struct {
 	Client     *peerapi.Client
 	Cluster    proto.ClusterID
@@ -27,7 +29,9 @@ type LeaderSpace struct {
 	responds bool
 }
 
-// Available is gateway.Config.LeaderHasSpace. An etcd leader that answers has space: it would have exited otherwise.
+// Available reports whether another member is the leader and its disk is not full. It is used as
+// gateway.Config.LeaderHasSpace. A leader that runs etcd counts as having space if it responds, because etcd exits when
+// its disk is full.
 func (l *LeaderSpace) Available() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -18,26 +18,31 @@ type Client interface {
 	DowngradeEnabled(ctx context.Context, peerURL string) (bool, error)
 }
 
-// Relief finds out when the other voters can do without a member that has lost its database.
+// Relief checks whether the other voters would keep a working quorum without this member. A member that has lost its
+// database keeps voting until that is so, and only then leaves to be repaired.
 type Relief struct {
 	Client Client
 	Self   raftactor.LogMeta
-	// Timeout bounds a round of questions, and Lag how long an etcd member may need to catch up.
+	// Timeout limits one round of requests to the peers. Lag limits how long a peer that runs etcd may take to apply all
+	// committed entries.
 	Timeout, Lag time.Duration
-	// Ask is AnyOtherVoter, or what a simulation has in its place.
+	// Ask is AnyOtherVoter, except in simulations, which replace it.
 	Ask func(ctx context.Context, members *proto.Membership, self proto.MemberID, timeout time.Duration,
 		ask func(ctx context.Context, id proto.MemberID, peerURL string) bool) bool
 	// Raft returns this member's status.
 	Raft func() *proto.RaftStatus
 
-	// owed is what the others must have: the highest commit index that the last check knew of, if it heard the leader.
-	// Under load nobody has the present one.
+	// owed is the index that the other voters must have reached in the next call of Check. It is the highest commit index
+	// that the previous call saw, or 0 if that call got no status from the leader. The current commit index would not do,
+	// because under load the members are always slightly behind it.
 	owed proto.Index
 }
 
-// Check reports whether the other voters are known to have caught up, and to be a quorum. It takes two calls to know
-// that, which must not overlap. This member may be behind, so known only serves to find the leader, which is asked
-// for the membership.
+// Check reports whether the other voters have caught up and form a quorum without this member. At least two calls are
+// needed: one records the commit index, and the next checks that the voters have reached it. Calls must not overlap.
+//
+// known is this member's view of the membership, which may be outdated. Check uses it only to find the leader, and
+// requests the current membership from the leader.
 func (r *Relief) Check(ctx context.Context, known *proto.Membership) bool {
 	leader, owed := r.Raft().Leader, r.owed
 	r.owed = 0
@@ -63,8 +68,9 @@ func (r *Relief) Check(ctx context.Context, known *proto.Membership) bool {
 	return spared && owed != 0
 }
 
-// status asks one member. An etcd member tells nothing about itself. But it answers the question about a downgrade only
-// after a linearizable read, and so when it follows a leader and has applied all that is committed.
+// status returns the status of one peer. A peer that runs etcd reports no such status, so the function calls
+// DowngradeEnabled on it instead. etcd responds to that request only after a linearizable read. A response therefore
+// proves that the peer has a leader and has applied all committed entries.
 func (r *Relief) status(ctx context.Context, id proto.MemberID, peerURL string, leader proto.MemberID,
 	members *proto.Membership) (peerapi.Status, error) {
 	status, err := r.Client.Status(ctx, peerURL, r.Self.Cluster, id)
@@ -79,12 +85,14 @@ func (r *Relief) status(ctx context.Context, id proto.MemberID, peerURL string, 
 	status = peerapi.Status{Leads: id == leader, Follows: id != leader, Applied: math.MaxUint64,
 		Links: map[proto.MemberID]bool{}}
 	for _, m := range members.Members {
-		status.Links[m.ID] = true // a follower that it does not reach soon says so itself
+		// Assume that an etcd member reaches every peer. A follower that the leader does not reach will soon report in its
+		// own status that it does not follow.
+		status.Links[m.ID] = true
 	}
 	return status, nil
 }
 
-// membersAt returns the membership that the leader reports, or an empty one.
+// membersAt requests the membership from the leader. It returns an empty membership if the request fails.
 func (r *Relief) membersAt(ctx context.Context, leader *proto.Member) *proto.Membership {
 	found := new(proto.Membership)
 	var first sync.Once
@@ -101,11 +109,13 @@ func (r *Relief) membersAt(ctx context.Context, leader *proto.Member) *proto.Mem
 	return found
 }
 
-// canSpare reports whether a sound leader, and the voters that follow it and have an index, are a majority without one
-// member.
+// canSpare reports whether the cluster keeps a quorum without the member self. The leader's database must be intact.
+// The leader and the voters that follow it must be a majority of all voters, counting only those that have reached the
+// index owed, and not counting self.
 //
-// Another member without a database counts only if its ID is higher. If m1 and m2 are both damaged, m1 therefore leaves
-// and is repaired while m2 votes, and then m2.
+// Another voter that has lost its database counts only if its ID is higher than self. This keeps two such members from
+// leaving at the same time. If m1 and m2 have both lost their databases, m1 leaves and is repaired while m2 still
+// votes, and m2 follows afterwards.
 func canSpare(self, leader proto.MemberID, members *proto.Membership, statuses map[proto.MemberID]peerapi.Status,
 	owed proto.Index) bool {
 	leads := statuses[leader]
@@ -127,8 +137,9 @@ func canSpare(self, leader proto.MemberID, members *proto.Membership, statuses m
 	return margin > 0
 }
 
-// keepsUp reports whether a member has an index, and takes further entries. Only an applied entry is known to be on its
-// disk, but a damaged member applies none.
+// keepsUp reports whether a member has reached the index owed and can accept further entries. It normally compares the
+// applied index, because only an applied entry is known to be on that member's disk. A member that has lost its
+// database applies nothing, so its commit index is compared instead.
 func keepsUp(s *peerapi.Status, owed proto.Index) bool {
 	switch {
 	case s.DiskFull, s.Stopping:

@@ -10,37 +10,39 @@ import (
 	"troupe/raftactor/transport/peerapi"
 )
 
-// Surveyed is the part of peerapi.Client that a survey uses. etcd's peer port has these routes too.
+// Surveyed is the part of peerapi.Client that Surveyor uses. etcd's peer port serves these requests too.
 type Surveyed interface {
 	Members(ctx context.Context, peerURL string) ([]proto.Member, proto.ClusterID, error)
 	Version(ctx context.Context, peerURL string) (peerapi.Versions, error)
 	DowngradeEnabled(ctx context.Context, peerURL string) (bool, error)
 }
 
-// Question says whom a survey asks, and what it wants to know beside their clusters and members.
+// Question describes one call of Surveyor.Ask: which peer URLs to query, and what to request in addition to each peer's
+// cluster ID and member list.
 type Question struct {
 	URLs    []string
 	Timeout time.Duration
 	Version bool
-	// Quorum, unless nil, selects the peers that must also complete a linearizable read. One without a quorum takes the
-	// whole timeout for that.
+	// Quorum, if not nil, selects the peers that are also tested for a quorum, with a linearizable read. For a peer
+	// without a quorum, that test takes the whole Timeout.
 	Quorum func(Response) bool
-	// Decisive, unless nil, ends the survey as soon as it holds for the answers so far.
+	// Decisive, if not nil, is called with the responses so far. Surveyor.Ask ends early when it returns true.
 	Decisive func([]Response) bool
 }
 
-// Response is what one peer has applied. It may lag behind its cluster, and has no members if only a version came.
+// Response holds one peer's cluster ID and the member list that the peer has applied, which may lag behind its cluster.
+// Members is empty if the peer has responded only to the request for its version.
 type Response struct {
 	URL     string
 	Cluster proto.ClusterID
 	Members []proto.Member
-	// Version is the peer's etcd version, and Quorum says that it has completed a linearizable read. Both are zero unless
-	// the question has asked for them.
+	// Version is the peer's etcd version. Quorum is true if the peer has completed a linearizable read. Each is set only
+	// if the Question has requested it.
 	Version string
 	Quorum  bool
 }
 
-// Lists reports whether the peer has a member that matches.
+// Lists reports whether match returns true for any member in the peer's member list.
 func (a Response) Lists(match func(proto.Member) bool) bool {
 	return slices.ContainsFunc(a.Members, match)
 }
@@ -48,11 +50,12 @@ func (a Response) Lists(match func(proto.Member) bool) bool {
 // Surveyor asks peers which cluster they belong to.
 type Surveyor struct {
 	Client Surveyed
-	// InTurn asks one peer after the other, without goroutines or a timeout, as a simulation must.
+	// InTurn makes Ask query the peers one after the other, without goroutines or a timeout. Simulations need that.
 	InTurn bool
 }
 
-// Ask returns the answers, and why each other URL has given none. Both are in the order of the URLs.
+// Ask queries the URLs of q. It returns the responses, and an error message for each URL that has failed. Both are in
+// the order of q.URLs.
 func (s Surveyor) Ask(ctx context.Context, q Question) (responses []Response, failures []string) {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
@@ -79,14 +82,14 @@ func (s Surveyor) Ask(ctx context.Context, q Question) (responses []Response, fa
 	return round.collected(), failures
 }
 
-// survey is one call of Ask.
+// survey holds the state of one call of Surveyor.Ask.
 type survey struct {
 	Question
 	client Surveyed
 	end    func()
 
 	mu sync.Mutex
-	// responses has a place for each URL.
+	// responses has one element for each URL, which is nil until that peer has responded.
 	responses []*Response
 }
 
@@ -103,7 +106,8 @@ func (s *survey) ask(ctx context.Context, i int) (err error) {
 	}
 	s.record(i, a)
 	if s.Quorum != nil && s.Quorum(a) {
-		_, failure := s.client.DowngradeEnabled(ctx, a.URL) // the one route of the peer port that needs a quorum
+		// This is the only request on the peer port that needs a quorum, so it serves as the test for one.
+		_, failure := s.client.DowngradeEnabled(ctx, a.URL)
 		a.Quorum = failure == nil
 		s.record(i, a)
 	}

@@ -9,21 +9,24 @@ import (
 	"troupe/proto"
 )
 
-// Versions knows which etcd version each peer implements, so that the leader can decide the cluster version.
+// Versions tracks which etcd version each peer implements, so that the leader can decide the cluster version.
 //
-// Raising the cluster version locks older programs out, so old answers must not count. Each poll asks all peers and
-// replaces all answers, and the answers expire after a short time or when the term or the membership changes.
+// Raising the cluster version locks out programs of older versions, so the decision must not rest on outdated
+// responses. Each poll therefore queries all peers and replaces all earlier responses. The responses also expire after
+// Lifetime, and when the term or the membership changes.
 type Versions struct {
 	Status     func() *proto.RaftStatus
 	Membership func() *proto.Membership
 	Ask        func(ctx context.Context, peerURL string) (string, error)
-	// Lifetime limits a poll and the use of its answers together.
+	// Lifetime is the time, counted from the start of a poll, within which the poll must end and its responses may be
+	// used.
 	Lifetime time.Duration
 
 	last atomic.Pointer[versionPoll]
 }
 
-// versionPoll is the result of one poll and the state in which it began. It is immutable once published.
+// versionPoll holds the versions that one poll has collected, and the time, term and membership at its start. It is
+// immutable once it is stored in Versions.last.
 type versionPoll struct {
 	began      time.Time
 	term       proto.Term
@@ -37,14 +40,16 @@ func (v *Versions) Of(m *proto.Member) string {
 	if p == nil || time.Since(p.began) >= v.Lifetime {
 		return ""
 	}
-	// The first leader of a new cluster uses what it learned just before its election.
+	// A change of term or membership invalidates the poll, unless the cluster has no version yet. This exception lets the
+	// first leader of a new cluster use a poll from just before its election.
 	if (v.Status().LeaderTerm != p.term || now != p.membership) && now.ClusterVersion != "" {
 		return ""
 	}
 	return p.versions[m.ID]
 }
 
-// Poll asks all peers at once, and returns the answers. Each URL of a peer gets an equal share of the time.
+// Poll queries all peers concurrently, and returns their versions. It tries a peer's URLs in turn, and gives each an
+// equal share of Lifetime.
 func (v *Versions) Poll(ctx context.Context) map[proto.MemberID]string {
 	status := v.Status()
 	p := &versionPoll{began: time.Now(), term: status.LeaderTerm, membership: v.Membership(),
