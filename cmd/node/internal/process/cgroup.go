@@ -11,25 +11,27 @@ import (
 	"strings"
 )
 
-// noLimit stands for "max". Version 1 writes the same number, rounded down to whole pages.
+// noLimit represents the value "max" of cgroup v2. For no limit, cgroup v1 reports the same number, rounded down to
+// whole pages.
 const noLimit = math.MaxInt64
 
-// allowance is what a cgroup allows this process. In the zero value there is no limit.
+// allowance describes how much memory the cgroup allows this process, in bytes. The zero value means no limit.
 type allowance struct {
-	// limit is the least limit of the cgroup and its ancestors.
+	// limit is the lowest memory limit of the cgroup and its ancestors.
 	limit int64
-	// pinned is what the process's own cgroup holds in sockets, locked pages and files of a tmpfs.
+	// pinned is the memory that the process's own cgroup uses for socket buffers, locked pages and tmpfs files.
 	pinned int64
-	// others is how much of the limit is taken by anything but this process's heap. The kernel may swap that out.
+	// others is the part of limit that is used by anything but this process's heap, including other processes. The kernel
+	// may swap such memory out.
 	others int64
 }
 
-// cgroupFiles names the facts in one version of cgroups.
+// cgroupFiles holds the names of files and statistics that differ between cgroup v1 and v2.
 type cgroupFiles struct {
-	// limits are the files with a limit.
+	// limits are the names of the files that contain a memory limit.
 	limits []string
-	// anonymous, tmpfs and locked are rows of memory.stat. The rows active_anon and inactive_anon would not do: they
-	// count a whole huge page of which Go has returned a part.
+	// anonymous, tmpfs and locked are the names of rows in memory.stat. The rows active_anon and inactive_anon cannot be
+	// used for anonymous memory, because they count a whole huge page even after Go has returned a part of it.
 	anonymous, tmpfs, locked string
 }
 
@@ -38,7 +40,7 @@ var (
 		limits:    []string{"memory.limit_in_bytes"},
 		anonymous: "total_rss", tmpfs: "total_shmem", locked: "total_unevictable",
 	}
-	// Above memory.high, the kernel all but stops a process that has no swap.
+	// memory.high counts as a limit too, because above it the kernel throttles a process without swap almost to a halt.
 	version2 = &cgroupFiles{
 		limits:    []string{"memory.max", "memory.high"},
 		anonymous: "anon", tmpfs: "shmem", locked: "unevictable",
@@ -58,19 +60,22 @@ func (l *cgroupLevel) limit() int64 { return min(l.limits[0], l.limits[1]) }
 // cgroup reads what the process's memory cgroup allows. A file that cannot be read keeps its last value.
 type cgroup struct {
 	root fs.FS
-	// fixed says that the levels do not come from /proc/self/cgroup. Otherwise membership is the text that they came from.
+	// fixed is set by tests whose levels do not come from /proc/self/cgroup. Otherwise, membership is the content of
+	// /proc/self/cgroup from which the levels were derived.
 	fixed      bool
 	membership string
 	files      *cgroupFiles
-	// levels begins with the process's own cgroup. It is empty without one.
+	// levels holds the process's own cgroup, followed by its ancestors. It is empty if the process has no memory cgroup.
 	levels []cgroupLevel
-	// inherited is the least limit of all ancestors in version 1, also of those that a container cannot see.
+	// inherited is set only with cgroup v1. It is the lowest limit of all ancestors, including those that are not visible
+	// inside a container.
 	inherited int64
 	// ownBytes returns the anonymous memory of this process.
 	ownBytes func() (int64, error)
 }
 
-// read renews all facts. It returns why some could not be read.
+// read reads the cgroup's location, limits and memory usage again. It returns the errors for the values that it could
+// not read.
 func (c *cgroup) read() error {
 	err := c.locate()
 	_, limitsErr := c.readLimits()
@@ -83,7 +88,8 @@ func (c *cgroup) read() error {
 	return err
 }
 
-// readLimits renews the limits alone, which costs the kernel much less than to add up the use.
+// readLimits reads only the limits again, and reports whether any has changed. That is much cheaper than read, for
+// which the kernel must add up the memory usage.
 func (c *cgroup) readLimits() (changed bool, err error) {
 	for i := range c.levels {
 		level := &c.levels[i]
@@ -97,7 +103,8 @@ func (c *cgroup) readLimits() (changed bool, err error) {
 	return changed, err
 }
 
-// readLimit returns last if it cannot tell.
+// readLimit returns the memory limit in a cgroup file. If the file cannot be read or parsed, it returns last, the
+// previous value, with the error.
 func (c *cgroup) readLimit(file string, last int64) (int64, error) {
 	text, err := fs.ReadFile(c.root, file)
 	if errors.Is(err, fs.ErrNotExist) && (last == noLimit || c.lacksController(path.Dir(file))) {
@@ -124,14 +131,15 @@ func parseLimit(text string) (int64, error) {
 	return int64(limit), err
 }
 
-// lacksController reports whether the memory controller is confirmed to be off, which removes its files.
+// lacksController reports whether the memory controller is known to be disabled for the cgroup in dir. Such a cgroup
+// has no memory.* files.
 func (c *cgroup) lacksController(dir string) bool {
 	text, err := fs.ReadFile(c.root, path.Join(dir, "cgroup.controllers"))
 	return err == nil && !slices.Contains(strings.Fields(string(text)), "memory")
 }
 
-// readUse finds what a level holds beside this process. The process grows or shrinks meanwhile, so the greater of two
-// readings counts as its own.
+// readUse computes how much memory the cgroup at level i uses apart from this process. The process may grow or shrink
+// while memory.stat is read. So readUse measures the process before and after, and subtracts the larger value.
 func (c *cgroup) readUse(i int) error {
 	before, beforeErr := c.ownBytes()
 	text, statErr := fs.ReadFile(c.root, path.Join(c.levels[i].dir, "memory.stat"))
@@ -142,20 +150,22 @@ func (c *cgroup) readUse(i int) error {
 	rows := map[string]int64{}
 	for line := range strings.Lines(string(text)) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
-		rows[name], _ = parseLimit(value) // what is no number counts as 0
+		rows[name], _ = parseLimit(value) // a value that is not a number counts as 0
 	}
 	if i == 0 {
 		c.inherited = rows["hierarchical_memory_limit"]
 	}
 	level := &c.levels[i]
-	// A locked file of a tmpfs is in both rows. Only version 2 has the rows that are named here.
+	// A locked tmpfs file is counted in both the tmpfs row and the locked row, so the two are not added. The rows sock,
+	// kernel_stack, pagetables and slab_unreclaimable exist only in cgroup v2.
 	level.pinned = max(rows[c.files.tmpfs], rows[c.files.locked]) + rows["sock"]
 	kernel := rows["kernel_stack"] + rows["pagetables"] + rows["slab_unreclaimable"]
 	level.others = level.pinned + kernel + max(rows[c.files.anonymous]-max(before, after), 0)
 	return nil
 }
 
-// allowance combines the levels. What an ancestor has pinned may belong to any process below it.
+// allowance combines the limits and the usage of all levels. It takes pinned memory only from the process's own cgroup,
+// because an ancestor's pinned memory may belong to any process below that ancestor.
 func (c *cgroup) allowance() allowance {
 	var least, left int64 = noLimit, noLimit
 	for i, level := range c.levels {

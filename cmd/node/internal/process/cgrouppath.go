@@ -10,13 +10,13 @@ import (
 	"strings"
 )
 
-// testCgroupVariable names a directory that stands in for a cgroup of version 2. It lets tests set and change a limit
-// without root.
+// testCgroupVariable is an environment variable with the path of a directory that the member reads in place of its
+// cgroup v2. It lets tests set and change a memory limit without being root.
 const testCgroupVariable = "TEST_TROUPE_CGROUP"
 
 var errCgroupNotMounted = errors.New("the memory cgroup of this process is not mounted")
 
-// ownCgroup returns the cgroup of this process, of which nothing has been read yet.
+// ownCgroup returns a reader for the cgroup of this process. It reads no file yet.
 func ownCgroup() *cgroup {
 	c := cgroupUnder(os.DirFS("/"))
 	dir := os.Getenv(testCgroupVariable)
@@ -43,7 +43,8 @@ func cgroupUnder(root fs.FS) *cgroup {
 	}}
 }
 
-// locate finds the directories of the cgroup, and does so again when the process has been moved to another.
+// locate finds the directories of the process's cgroup and its ancestors. It updates them if the process has been moved
+// to another cgroup.
 func (c *cgroup) locate() error {
 	if c.fixed {
 		return nil
@@ -76,8 +77,9 @@ func (c *cgroup) locate() error {
 	return nil
 }
 
-// memoryMembership returns the version that controls memory, or nil, and the path of the process's cgroup in it. A
-// system with both versions lists the memory controller under version 1 if it uses it there.
+// memoryMembership parses the content of /proc/self/cgroup. It returns the file names for the cgroup version that
+// controls memory, or nil if there is none, and the path of the process's cgroup in that hierarchy. On a system with
+// both versions, v1 is chosen if the memory controller is listed there.
 func memoryMembership(membership string) (files *cgroupFiles, own string) {
 	for line := range strings.Lines(membership) {
 		fields := strings.SplitN(strings.TrimSuffix(line, "\n"), ":", 3)
@@ -97,8 +99,10 @@ func listsMemory(list string) bool { return slices.Contains(strings.Split(list, 
 // mountEscapes undoes the escapes of paths in mountinfo.
 var mountEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 
-// mountedLevels returns the levels of the mount that shows most ancestors, or nil. A container's mount often begins at
-// its own cgroup. A line of mountinfo looks like this:
+// mountedLevels parses the content of /proc/self/mountinfo, and returns the directories of the cgroup own and of its
+// visible ancestors. If several mounts contain the cgroup, it uses the mount that shows the most ancestors. If no mount
+// does, it returns nil. In a container, the root of the mount is often the container's own cgroup, as in this line of
+// mountinfo:
 //
 //	40 36 0:36 /docker/4f1c /sys/fs/cgroup/memory rw,relatime - cgroup cgroup rw,memory
 func mountedLevels(mounts string, files *cgroupFiles, own string) (most []cgroupLevel) {
@@ -118,14 +122,15 @@ func mountedLevels(mounts string, files *cgroupFiles, own string) (most []cgroup
 			continue
 		}
 		levels := levelsOf(path.Join(".", mountEscapes.Replace(mount[4])), below)
-		if len(levels) >= len(most) { // a later mount covers an earlier one
+		if len(levels) >= len(most) { // on a tie the later mount wins, because it hides the earlier one
 			most = levels
 		}
 	}
 	return most
 }
 
-// levelsOf returns the levels from a cgroup below a mount point up to that.
+// levelsOf returns one level for the cgroup directory point/below, and one for each of its parents up to the mount
+// point.
 func levelsOf(point, below string) (levels []cgroupLevel) {
 	for dir := path.Join(point, below); ; dir = path.Dir(dir) {
 		levels = append(levels, cgroupLevel{dir: dir, limits: [2]int64{noLimit, noLimit}})

@@ -1,3 +1,4 @@
-// Package process holds the settings that belong to the whole process rather than to a member: the garbage collector,
-// the memory limit and the budget that follows from it, the timer slack and the number of processors.
+// Package process manages the settings that apply to the whole process rather than to one member. These are the tuning
+// of the garbage collector, the memory limit and the sizes of caches and queues that are derived from it, the kernel's
+// timer slack, and GOMAXPROCS.
 package process

@@ -11,39 +11,43 @@ import (
 )
 
 const (
-	// FollowPause separates two calls of Memory.Follow.
+	// FollowPause is the interval between two calls of Memory.Follow.
 	FollowPause = time.Second
-	// recheckPause is how old the cgroup's limit may be on a member whose memory moves. In FollowPause, a flood could
-	// fill a container that has just shrunk.
+	// recheckPause is how long Memory.Limit caches the cgroup's limit. It is much shorter than FollowPause, because within
+	// FollowPause a flood of requests could fill a container whose limit has just been lowered.
 	recheckPause = 20 * time.Millisecond
-	// A change by one part in notableDivisor is logged. What the cgroup holds beside the process varies all the time.
+	// Follow logs a change of the usable memory only if it is at least 1/notableDivisor of the total, or if the
+	// container's limit itself has changed. The cgroup's usage apart from this process fluctuates all the time.
 	notableDivisor = 8
 )
 
-// Memory keeps the memory limit in step with the container, and Go's limit with that. It is safe for concurrent use.
+// Memory tracks the container's memory limit, derives a MemoryLimit from it, and sets the Go runtime's memory limit
+// accordingly. It is safe for concurrent use.
 type Memory struct {
 	log     *zerolog.Logger
 	current atomic.Pointer[MemoryLimit]
 
-	// back is nil if the collector is left to the operator or a host program. Only MemoryPool.Follow uses it.
+	// back decides when an idle member returns memory to the system. It is nil if the operator (with GOGC) or a host
+	// program controls the garbage collector. Only MemoryPool.Follow uses it.
 	back *memoryBack
 
-	// mu guards the rest.
+	// mu guards the fields below.
 	mu      sync.Mutex
 	cgroup  *cgroup
 	facts   memoryFacts
 	checked time.Time
-	// logged is the limit that the log last named.
+	// logged is the limit that was last written to the log.
 	logged *MemoryLimit
 }
 
-// SharedMemory returns the Memory of a member inside another program. It changes none of Go's settings.
+// SharedMemory returns the Memory for a member that is embedded in another program. It changes no setting of the Go
+// runtime.
 func SharedMemory(log *zerolog.Logger) *Memory {
-	m, _ := newMemory(log, ownCgroup(), true) // what cannot be read sets no limit
+	m, _ := newMemory(log, ownCgroup(), true) // a limit that cannot be read counts as no limit
 	return m
 }
 
-// newMemory also returns why the container's limit may be unknown.
+// newMemory always returns a usable Memory. An error means that the container's limit may be unknown.
 func newMemory(log *zerolog.Logger, c *cgroup, shared bool) (*Memory, error) {
 	m := &Memory{log: log, cgroup: c,
 		facts: memoryFacts{goLimit: debug.SetMemoryLimit(-1), machine: noLimit, shared: shared}}
@@ -52,7 +56,8 @@ func newMemory(log *zerolog.Logger, c *cgroup, shared bool) (*Memory, error) {
 	return m, err
 }
 
-// renew reads all facts and publishes the limit. The caller holds mu.
+// renew reads the cgroup, the heap's size and the machine's size again, and stores the resulting limit in m.current.
+// The caller holds mu.
 func (m *Memory) renew() error {
 	err := m.cgroup.read()
 	m.checked = time.Now()
@@ -76,8 +81,8 @@ func (m *Memory) renew() error {
 	return err
 }
 
-// Limit returns the limit, after a look at the cgroup's if the last is older than recheckPause. It waits for no other
-// caller.
+// Limit returns the current memory limit. It first reads the cgroup's limit again if the last reading is older than
+// recheckPause. If another goroutine holds the lock, Limit returns the cached limit instead of waiting.
 func (m *Memory) Limit() *MemoryLimit {
 	if !m.mu.TryLock() {
 		return m.current.Load()
@@ -86,17 +91,18 @@ func (m *Memory) Limit() *MemoryLimit {
 	if time.Since(m.checked) >= recheckPause {
 		m.checked = time.Now()
 		if changed, _ := m.cgroup.readLimits(); changed {
-			_ = m.renew() // what cannot be read keeps its last value
+			_ = m.renew() // a value that cannot be read stays unchanged
 		}
 	}
 	return m.current.Load()
 }
 
-// Follow reads all facts anew, and logs a notable change. It reports whether that was a fall.
+// Follow recomputes the memory limit, and logs it if it has changed notably. It reports whether such a change has
+// lowered the limit.
 func (m *Memory) Follow() (fallen bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	_ = m.renew() // what cannot be read keeps its last value
+	_ = m.renew() // a value that cannot be read stays unchanged
 	was, now := m.logged, m.current.Load()
 	change := now.unshared - was.unshared
 	if now.container.limit == was.container.limit && max(change, -change) < was.available/notableDivisor {

@@ -7,41 +7,49 @@ const (
 	fromMachine   = "machine"
 )
 
-// availableMin is what the process counts on however full its cgroup is. It cannot run in less.
+// availableMin is the memory that the process assumes to be available, however full its cgroup is. The process cannot
+// run with less.
 const availableMin = 32 << 20
 
 const (
-	// stateHeadroom is what keys, leases and watches must leave beside the garbage: for calls, for the deletions that
-	// free memory again, and for what is added before the next collection notices.
+	// stateHeadroom is the memory that keys, leases and watches must leave free, in addition to the share for garbage. It
+	// is needed for client calls, for the deletions that free memory again, and for growth that only the next garbage
+	// collection will measure.
 	stateHeadroom = 16 << 20
-	// stateMaxMin keeps full queues from being taken for state in a tiny container.
+	// stateMaxMin is the lowest value of MemoryLimit.stateMax. Queues count as the member's own memory, so without this
+	// minimum, full queues alone would exceed stateMax in a tiny container.
 	stateMaxMin = 64 << 20
 )
 
-// memoryFacts are what a MemoryLimit follows from.
+// memoryFacts are the inputs from which a MemoryLimit is computed.
 type memoryFacts struct {
-	// goLimit is GOMEMLIMIT, or what a host program has set. It and machine are noLimit if there is none.
+	// goLimit is GOMEMLIMIT, or the limit that a host program has set. machine is the size of the machine's memory. Each
+	// is noLimit if there is no such limit.
 	goLimit, machine int64
 	container        allowance
-	// live is what the process had in use at the last collection.
+	// live is the memory that the process had in use at the last garbage collection.
 	live int64
-	// shared says that a host program controls the garbage collector.
+	// shared is true if the member is embedded in a host program, which controls the garbage collector.
 	shared bool
 }
 
-// MemoryLimit is the memory that the process may use at one moment. Its numbers are noLimit if nothing is known.
+// MemoryLimit describes how much memory the process may currently use, in bytes. Its limits are noLimit if no limit is
+// known.
 type MemoryLimit struct {
-	// steering is the least of all limits, and comes from source. It bounds garbage and what is lent.
+	// steering is the soft limit, which is the lowest of all limits. It determines when garbage is collected and how much
+	// memory caches may borrow. source names where the limit comes from.
 	steering int64
 	source   string
-	// enforced is the usable part of available. Only this is a reason to refuse: passing GOMEMLIMIT kills nobody, and
-	// other processes may shrink or be swapped out.
+	// enforced is the hard limit: the share of available that the process may use. Clients are rejected only because of
+	// this limit. It ignores GOMEMLIMIT, because exceeding that does not get the process killed. It also ignores other
+	// processes, because they may shrink or be swapped out.
 	enforced int64
-	// capacityMax bounds what clients hold, even in a container that holds nothing else.
+	// capacityMax is the upper bound of the memory that clients may hold, even if the container holds nothing else.
 	capacityMax int64
-	// stateMax bounds the member's own memory.
+	// stateMax limits the member's own memory, which consists mostly of the key index, leases, watches and queues.
 	stateMax int64
-	// available is all that the container and the machine allow, and unshared what other processes leave of that.
+	// available is the memory that the container and the machine allow, minus the cgroup's pinned memory. unshared also
+	// excludes the memory of other processes in the cgroup.
 	available, unshared int64
 	container           allowance
 }
@@ -64,15 +72,18 @@ func (f memoryFacts) limit() MemoryLimit {
 	}
 	l.enforced = usable(l.available)
 	l.capacityMax = usable(whole)
-	if f.shared && f.goLimit >= whole { // the heap grows to twice what is in use
+	// The host program has set no tighter limit for Go, so by default the heap grows to twice the live data.
+	if f.shared && f.goLimit >= whole {
 		l.enforced /= 2
 		l.capacityMax /= 2
 	}
 	l.stateMax = max(l.enforced-l.enforced/garbageDivisor-stateHeadroom, stateMaxMin)
-	if f.shared { // the measurement cannot tell the host's heap from the member's
+	if f.shared { // the host program's heap cannot be measured separately from the member's
 		l.stateMax = noLimit
 	}
-	// With swap, a neighbour takes whatever the member gives up. Without space for garbage, that would only collect.
+	// The soft limit shrinks when other processes in the cgroup grow, but stays a quarter above the live memory. With
+	// swap, another process could otherwise take all that the member gives up, and a member without space for garbage
+	// would do nothing but collect.
 	l.steering = min(max(usable(l.unshared), f.live+f.live/4, availableMin), l.enforced)
 	if f.goLimit <= l.steering {
 		l.steering = f.goLimit
@@ -81,12 +92,16 @@ func (f memoryFacts) limit() MemoryLimit {
 	return l
 }
 
-// Budget returns the first bounds of caches and queues.
+// Budget returns the initial size limits of the caches and queues.
 func (l *MemoryLimit) Budget() MemoryBudget { return l.budgetWith(l.steering) }
 
-// budgetWith returns those bounds while so much memory is spare. With fixed bounds, large puts would fill the queues of
-// a nearly full member until the kernel kills it. Mailboxes follow the limit instead, because a full one affects
-// clients. Only the enforced limit lowers the one that refuses writes.
+// budgetWith returns the size limits of the caches and queues while spare bytes of memory are free. The limits shrink
+// with spare, because with fixed limits, large puts would fill the queues of a nearly full member until the kernel
+// killed it.
+//
+// Two limits do not depend on spare, because clients notice when they are reached. The watch mailboxes are sized by the
+// soft limit, l.steering. The queue of proposals rejects writes when it is full, so only the hard limit, l.enforced,
+// lowers its size.
 func (l *MemoryLimit) budgetWith(spare int64) MemoryBudget {
 	budget := BudgetFor(spare)
 	budget.WatchQueues = BudgetFor(l.steering).WatchQueues
@@ -94,10 +109,12 @@ func (l *MemoryLimit) budgetWith(spare int64) MemoryBudget {
 	return budget
 }
 
-// cacheShare is the part of a container or machine that the process and its database's pages may fill together.
+// cacheShare is the share of the container's or machine's memory that the process and the cached pages of its database
+// may fill together.
 const cacheShare = 0.95
 
-// leftForCache returns the memory that the process leaves to the page cache. GOMEMLIMIT does not bound that.
+// leftForCache returns the memory that the process leaves to the kernel's page cache. GOMEMLIMIT has no effect on the
+// result.
 func (l *MemoryLimit) leftForCache(m measurement) int64 {
 	if l.unshared == noLimit {
 		return noLimit

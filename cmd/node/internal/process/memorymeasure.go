@@ -6,15 +6,18 @@ import (
 	"runtime/metrics"
 )
 
-// measurement is what the Go runtime knows of the process's memory.
+// measurement holds the Go runtime's memory statistics at one point in time.
 type measurement struct {
-	// collections counts the garbage collections, and live is the heap that the last of them has found in use.
+	// collections counts the garbage collections. live is the size of the heap objects that the last collection found in
+	// use.
 	collections, live int64
-	// objects is the heap now, with its garbage. allocated is the size of all objects so far.
+	// objects is the current size of all heap objects, including garbage. allocated is the total size of all objects that
+	// were ever allocated.
 	objects, allocated int64
-	// gaps are the free slots between objects, and free the pages that are empty, but not given back to the system.
+	// gaps is the size of the free slots between objects. free is the size of the empty pages that have not been returned
+	// to the system.
 	gaps, free int64
-	// overhead is all memory outside the heap: goroutine stacks, and the runtime's own.
+	// overhead is all memory outside the heap: goroutine stacks and the runtime's own data structures.
 	overhead int64
 }
 
@@ -45,7 +48,7 @@ func (t *meter) read() measurement {
 	return m
 }
 
-// collectionMark becomes garbage at once, so its cleanup runs after each collection.
+// collectionMark is allocated and dropped at once, so that its cleanup function runs after the next garbage collection.
 type collectionMark struct{ _ [16]byte }
 
 // afterEachCollection calls f some time after each garbage collection, until ctx ends.

@@ -9,44 +9,52 @@ import (
 )
 
 const (
-	// garbageDivisor gives the part of the limit that is left to garbage. With less, a busy member would do little but
-	// collect.
+	// 1/garbageDivisor of the memory limit is left free for garbage. With less, a busy member would spend most of its time
+	// on garbage collection.
 	garbageDivisor = 8
-	// Clients get a part of the limit, and at least capacityMin, whatever else the process holds. A large index
-	// must not make the member refuse everybody.
+	// Clients may always hold 1/capacityDivisor of the memory limit, and at least capacityMin bytes, whatever else the
+	// process holds. Otherwise a large key index would make the member reject every client.
 	capacityDivisor = 8
 	capacityMin     = stateHeadroom
-	// lentShare of the memory that clients leave is lent. The rest is for queues, and spares the collector work.
+	// lentShare is the share of the memory unused by clients that caches may borrow. The rest is left for queues, and
+	// reduces the work of the garbage collector.
 	lentShare = 0.6
-	// tokenDivisor gives the part of the limit that tokens keep in a shortage, so that a flood logs nobody out.
+	// Login tokens may keep 1/tokenDivisor of the memory limit even in a shortage, so that a flood of requests does not
+	// log users out.
 	tokenDivisor = 32
-	// dangerShare is the part of a container from which calls wait for the garbage collector.
+	// dangerShare is the share of the container's memory above which client calls wait for a garbage collection.
 	dangerShare = 0.92
-	// A collection is forced at most once in remeasurePause, and takes at most one part in remeasurePauseFactor of the
-	// time.
+	// Remeasure forces a garbage collection at most once per remeasurePause, and spends at most 1/remeasurePauseFactor of
+	// the time on such collections.
 	remeasurePause       = time.Second
 	remeasurePauseFactor = 10
 )
 
-// Borrowers are the users of the memory that clients leave. No function may wait. The first three set a bound, drop
-// what exceeds it before they return, and return what is left.
+// Borrowers holds the callbacks of the caches and queues that use the memory which clients do not need at present. None
+// of the functions may block.
+//
+// Tokens, WatchRings and ValueCache each set the size limit of one cache. They evict whatever exceeds the limit before
+// they return, and return the bytes that the cache still holds.
 type Borrowers struct {
 	Tokens, WatchRings, ValueCache func(bytes int64) (held int64)
-	// Queues sets the bounds of the queues, which drain by themselves.
+	// Queues sets the size limits of the queues. It evicts nothing, because queues drain by themselves.
 	Queues func(MemoryBudget)
-	// DeletionReserve returns what must stay free for deletions that cannot be refused. It counts as state.
+	// DeletionReserve returns the memory that must stay free for deletions that the member cannot reject. MemoryPool.State
+	// adds it to the member's own memory.
 	DeletionReserve func() int64
 }
 
-// MemoryPool measures how much memory clients may hold, and lends what they leave. It implements gateway.Memory.
+// MemoryPool computes how much memory clients may hold in connections, requests and responses. It lends the memory that
+// clients do not use to caches (see Borrowers). It implements gateway.Memory.
 //
-// Dividing the limit in advance would refuse clients while most parts are empty. Here nothing is set aside. After each
-// garbage collection the pool knows what the process holds. It subtracts what clients and borrowers held at that
-// moment. The rest is the member's own: the index, leases, queues, and whatever no estimate has covered. Clients may
-// have all that this leaves of the enforced limit. Only what it leaves of the steering limit is lent.
+// Fixed shares for each use would reject clients while most other shares are empty, so the pool reserves nothing in
+// advance. Instead, it measures the process after each garbage collection, and subtracts what clients and borrowers
+// held at that time. The rest is the member's own memory: the key index, leases, queues, and anything that no estimate
+// covers. Clients may use what the own memory leaves of the hard limit, MemoryLimit.enforced. Caches may borrow only
+// from what it leaves of the soft limit, MemoryLimit.steering.
 //
-// Lent memory comes back before a flood can take it, because the charge that needs it makes the borrowers drop it, in
-// the same goroutine.
+// A flood of requests cannot outrun the return of borrowed memory. The call of Capacity that needs the memory makes the
+// caches evict their entries, in the same goroutine and before it returns.
 type MemoryPool struct {
 	memory    *Memory
 	borrowers Borrowers
@@ -55,9 +63,11 @@ type MemoryPool struct {
 	collect   func()
 
 	mu sync.Mutex
-	// These are as of the last collection: the member's own memory, and the free slots between objects.
+	// These fields are from the last garbage collection: its sequence number, the member's own memory, and the size of the
+	// free slots between heap objects.
 	collections, own, gaps int64
-	// These are as of the last look. lent lacks what borrowers keep in any case.
+	// These fields are from the last call of sample. held and allocated are the clients' memory, as passed to Capacity.
+	// lent is what the caches hold beyond their guaranteed minimums.
 	held, allocated, lent int64
 
 	// state and stateMax are the results of State.
@@ -73,7 +83,8 @@ type MemoryPool struct {
 func NewMemoryPool(ctx context.Context, memory *Memory, borrowers Borrowers) *MemoryPool {
 	p := newMemoryPool(memory.Limit, borrowers, newMeter().read, runtime.GC)
 	p.memory = memory
-	afterEachCollection(ctx, p.sampleAgain) // the index also grows on a member that has no clients
+	// Sample after every collection, because the key index also grows on a member whose Capacity no client calls.
+	afterEachCollection(ctx, p.sampleAgain)
 	return p
 }
 
@@ -82,7 +93,8 @@ func newMemoryPool(limit func() *MemoryLimit, borrowers Borrowers, measure func(
 	return &MemoryPool{limit: limit, borrowers: borrowers, measure: measure, collect: collect, collections: -1}
 }
 
-// Follow adapts the pool to the container, also on a member that is idle. It may wait for a garbage collection.
+// Follow adapts the pool to the container's current memory limit. It is called periodically, so that an idle member
+// adapts too. It may block for a garbage collection.
 func (p *MemoryPool) Follow() {
 	fallen := p.memory.Follow()
 	p.sampleAgain()
@@ -101,8 +113,9 @@ func (p *MemoryPool) Capacity(held, allocated int64) int64 {
 // CapacityMax implements gateway.Memory.
 func (p *MemoryPool) CapacityMax() int64 { return max(p.limit().capacityMax, capacityMin) }
 
-// State implements gateway.Memory. One measurement can include what a flood has just released, so the lesser of
-// the last two counts.
+// State implements gateway.Memory. It returns the member's own memory plus the reserve for deletions, and the limit for
+// that sum. It uses the smaller of the last two measurements of the own memory, because a single measurement can
+// include memory that a flood of requests has just released.
 func (p *MemoryPool) State() (bytes, bound int64) {
 	return p.state.Load() + p.borrowers.DeletionReserve(), p.stateMax.Load()
 }
@@ -125,16 +138,18 @@ func (p *MemoryPool) sampleAgain() {
 	p.sample(limit, p.held, p.allocated)
 }
 
-// freeBytes returns what the member leaves of so many bytes for clients and borrowers. The caller holds mu.
+// freeBytes returns how much of a limit of the given size remains for clients and borrowers, after subtracting the
+// member's own memory and the space for garbage. The caller holds mu.
 func (p *MemoryPool) freeBytes(bytes int64) int64 {
 	return bytes - max(bytes/garbageDivisor, p.gaps) - p.own
 }
 
-// sample takes a measurement and lends anew. The caller holds mu.
+// sample measures the process's memory, and recomputes how much the caches may borrow. The caller holds mu.
 func (p *MemoryPool) sample(limit *MemoryLimit, held, allocated int64) {
 	m := p.measure()
 	if m.collections != p.collections {
-		// The collection has ended since the last look, so it has not seen the charge that causes this one.
+		// A garbage collection has ended since the previous sample. It cannot have seen the allocation that causes the
+		// present call, so subtract the previous p.allocated and not the argument.
 		own := max(m.live+m.overhead-p.allocated-p.lent, 0)
 		p.state.Store(min(own, p.own))
 		p.own = own
@@ -149,12 +164,13 @@ func (p *MemoryPool) sample(limit *MemoryLimit, held, allocated int64) {
 	p.lend(max(p.freeBytes(limit.steering)-held, 0), limit)
 }
 
-// lend offers the memory first to those whose clients would miss it most. Each gets what the ones before it leave.
+// lend distributes spare memory to the caches, in the order of how much clients would miss them: login tokens, watch
+// events, and then cached values. Each cache may borrow what the earlier ones have left.
 func (p *MemoryPool) lend(spare int64, limit *MemoryLimit) {
 	budget := limit.budgetWith(spare)
 	p.borrowers.Queues(budget)
 	left := int64(float64(spare) * lentShare)
-	if limit.source == fromMachine { // nothing tells what other processes need
+	if limit.source == fromMachine { // without a container limit, other processes may need an unknown amount
 		left /= 2
 	}
 	p.lent = 0
@@ -168,8 +184,9 @@ func (p *MemoryPool) lend(spare int64, limit *MemoryLimit) {
 	offer(p.borrowers.ValueCache, 0, budget.ValueCache)
 }
 
-// Remeasure implements gateway.Memory. The last measurement may be minutes old, and include what has since been freed.
-// Only one caller waits for a new one, because in a flood all others would hold their memory meanwhile.
+// Remeasure implements gateway.Memory. It forces a garbage collection and measures again, because the last measurement
+// may be minutes old and include memory that has been freed since. Concurrent callers return at once instead of
+// waiting, because in a flood of requests all of them would hold on to their memory during the wait.
 func (p *MemoryPool) Remeasure() {
 	if !p.collecting.TryLock() {
 		return
@@ -184,8 +201,9 @@ func (p *MemoryPool) Remeasure() {
 	p.sampleAgain()
 }
 
-// AwaitCollection implements gateway.Memory. Go lets the heap pass its limit rather than spend more than half of its
-// time collecting. In a container that would end the process, so calls wait for the collector instead.
+// AwaitCollection implements gateway.Memory. It blocks for a garbage collection if the container is nearly full and the
+// heap has garbage to free. The Go runtime lets the heap exceed its limit rather than spend more than half of the CPU
+// time on collection. In a container the kernel would then kill the process, so client calls wait here instead.
 func (p *MemoryPool) AwaitCollection() {
 	if !p.endangered.Load() {
 		return

@@ -11,7 +11,8 @@ import (
 	"troupe/actors"
 )
 
-// ReportPauses logs and counts the pauses of the process, until stop is called.
+// ReportPauses logs and counts the times at which the whole process was paused for a second or more. It runs until stop
+// is called.
 func ReportPauses(system *actors.System, log *zerolog.Logger, metrics prometheus.Registerer) (stop func()) {
 	total := promauto.With(metrics).NewCounter(prometheus.CounterOpts{
 		Name: "troupe_process_pauses_total", Help: "Times that the process has used almost no CPU for 1 s or more.",

@@ -5,14 +5,16 @@ import (
 	"runtime"
 )
 
-// Processors keeps GOMAXPROCS at 2 or more, unless the operator has set it. A thread in fdatasync keeps its Go
-// processor until the runtime notices, so with only one the member would wait for each sync.
+// Processors keeps GOMAXPROCS at 2 or more, unless the operator has set that variable. A thread that blocks in
+// fdatasync keeps its Go processor (P) until the runtime notices. With a single P, the whole member would stall during
+// each sync.
 //
-// Go follows the cgroup's CPU limit and the process's set of CPUs by itself, and goes below 2 only for a set of one.
-// But it stops following once GOMAXPROCS has been set, so that is undone when the set grows.
+// The Go runtime adapts GOMAXPROCS to the cgroup's CPU limit and to the process's CPU affinity, and goes below 2 only
+// if the affinity has a single CPU. But the runtime stops adapting once a program sets GOMAXPROCS. So Processors
+// restores the default when the process may use several CPUs again.
 type Processors struct{ raised bool }
 
-// Follow looks at the CPUs once. It is for one goroutine at a time.
+// Follow checks the number of usable CPUs once, and adjusts GOMAXPROCS if needed. Calls must not overlap.
 func (p *Processors) Follow() { p.follow(allowedCPUs) }
 
 func (p *Processors) follow(cpus func() int) {

@@ -4,5 +4,6 @@ package process
 
 import "runtime"
 
-// allowedCPUs returns the number of CPUs at the start. Only Linux has containers that change it.
+// allowedCPUs returns the number of CPUs at the start of the process. Only Linux has containers that change the number
+// later.
 func allowedCPUs() int { return runtime.NumCPU() }
