@@ -15,17 +15,19 @@ import (
 )
 
 const (
-	// pauseTimer holds back the next entry while it is armed.
+	// pauseTimer names the timer that separates proposals. The actor proposes nothing while this timer is armed.
 	pauseTimer = "pause"
-	// entryPause follows each entry, so that a long list does not delay the clients' writes.
+	// entryPause is the pause after each successful proposal, so that publishing a long revocation list does not delay the
+	// clients' writes.
 	entryPause = 20 * time.Millisecond
-	// retryPause follows a failed proposal.
+	// retryPause is the pause after a failed proposal.
 	retryPause = time.Second
-	// warnAtFailure is the number of consecutive failures that is logged. A change of leader may cause one or two.
+	// warnAtFailure is the number of consecutive failed proposals at which the actor logs a warning. One or two failures
+	// are normal during a change of leader.
 	warnAtFailure = 5
 )
 
-// Config configures the actor. Only Publish may wait.
+// Config configures the actor. Of its functions, only Publish may block.
 type Config struct {
 	Own        Own
 	Membership func() *proto.Membership
@@ -33,7 +35,7 @@ type Config struct {
 	Ready func() bool
 	// Publish proposes an entry, and waits until this member has applied it.
 	Publish func(context.Context, *proto.Publication) error
-	// Retention returns the backup's retention that is in force. It is called only if Own.Backup is set.
+	// Retention returns the retention that is in effect for the continuous backup. It is called only if Own.Backup is set.
 	Retention func() time.Duration
 	Lists     Lists
 	Decoder   *revocations.Decoder
@@ -42,26 +44,27 @@ type Config struct {
 	Metrics prometheus.Registerer
 }
 
-// Lists is the member's --client-crl-file. certs.Set implements it.
+// Lists gives access to the revocation lists in the member's --client-crl-file. certs.Set implements it.
 type Lists interface {
 	OwnLists() *certs.OwnLists
 	NotInOwnFile(records []*revocations.Record) (count int, examples []string)
 }
 
-// message is changed or published.
+// message is a message to the actor. Its two types are changed and published.
 type message interface{ message() }
 
 type (
-	// changed is Client.Changed, and the end of a pause. Signals that wait are merged.
+	// changed makes the actor check whether it has something to publish. Client.Changed and pauseTimer send it. Signals
+	// from Client.Changed that are still pending are merged into one.
 	changed struct{}
-	// published is the end of the job that proposes an entry.
+	// published is the result of the job that proposes an entry.
 	published struct{ err error }
 )
 
 func (changed) message()   {}
 func (published) message() {}
 
-// Client is the address of the actor.
+// Client is the handle through which other components use the actor.
 type Client struct {
 	ref    actors.Ref[message]
 	report atomic.Pointer[report]
@@ -77,8 +80,9 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	}
 	a := &actor{cfg: cfg, report: &c.report}
 	c.ref, err = sys.Spawn(actors.Spec[message]{
-		Name:     "protections",
-		Policy:   actors.Reject[message](actors.Bound{Messages: 4, Bytes: 4 << 10}), // only the job and the timer send
+		Name: "protections",
+		// A small mailbox is enough, because only the publishing job and pauseTimer queue messages.
+		Policy:   actors.Reject[message](actors.Bound{Messages: 4, Bytes: 4 << 10}),
 		Behavior: func() actors.Behavior[message] { return a },
 		Tick:     func(int) message { return changed{} },
 		OnPanic:  actors.FailStop,
@@ -89,7 +93,8 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// Changed says that the membership, the readiness, the retention or a TLS file may have changed. It never waits.
+// Changed notifies the actor that the membership, the member's readiness, the backup's retention or a TLS file may have
+// changed. It never blocks.
 func (c *Client) Changed() { c.ref.Tick() }
 
 // Stop ends the actor. An entry that it has proposed may still be applied.
@@ -99,11 +104,11 @@ type actor struct {
 	cfg     Config
 	planner planner
 	report  *atomic.Pointer[report]
-	// publishing is set while the job runs.
+	// publishing is true while the job that proposes an entry runs.
 	publishing bool
 	// failures counts the proposals that have failed since the last success.
 	failures int
-	// reported is what the report was made from.
+	// reported holds the inputs of the current report, so that updateReport can skip the work if they are unchanged.
 	reported reportInput
 }
 
@@ -130,7 +135,7 @@ func (a *actor) Handle(self actors.Self[message], batch []message) {
 		return
 	}
 	m, lists := a.cfg.Membership(), a.cfg.Lists.OwnLists()
-	if m.Member(a.cfg.Own.ID) == nil { // the entries of a removed member are ignored
+	if m.Member(a.cfg.Own.ID) == nil { // this member was removed, and the cluster would ignore its entries
 		return
 	}
 	change, found := a.planner.next(m, lists, a.cfg.Decoder)

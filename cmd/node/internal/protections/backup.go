@@ -13,10 +13,10 @@ import (
 	"troupe/proto"
 )
 
-// StoreID returns proto.BackupSettings.Store for the URL of an object store.
+// StoreID returns a short hash of the URL of an object store, for use as proto.BackupSettings.Store.
 func StoreID(url string) string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(url))) }
 
-// PublicKeys returns proto.BackupSettings.Keys.
+// PublicKeys returns the recipients' public keys, sorted and without duplicates, for use as proto.BackupSettings.Keys.
 func PublicKeys(recipients []age.Recipient) (keys []string) {
 	for _, r := range recipients {
 		keys = append(keys, fmt.Sprint(r))
@@ -25,7 +25,8 @@ func PublicKeys(recipients []age.Recipient) (keys []string) {
 	return slices.Compact(keys)
 }
 
-// BackupPolicy combines the settings of the members that have the same store. o.Backup must not be nil.
+// BackupPolicy combines the backup settings of all members that use the same object store as this member. o.Backup must
+// not be nil.
 func (o Own) BackupPolicy(m *proto.Membership) backupactor.Policy {
 	var p backupactor.Policy
 	keys := o.Backup.Keys
@@ -33,7 +34,7 @@ func (o Own) BackupPolicy(m *proto.Membership) backupactor.Policy {
 		other := m.Settings[id].Backup
 		p.OtherRetentions = append(p.OtherRetentions,
 			backupactor.Retention{Age: other.Retention, Default: other.DefaultRetention})
-		if len(keys) == 0 { // any key is better than plaintext
+		if len(keys) == 0 { // encrypting with another member's keys is better than not encrypting
 			keys = other.Keys
 		}
 	}
@@ -51,7 +52,8 @@ func (o Own) otherMembersWithStore(m *proto.Membership) []proto.MemberID {
 	return slices.DeleteFunc(m.MembersWithStore(o.Backup.Store), func(id proto.MemberID) bool { return id == o.ID })
 }
 
-// backupOverrides returns the member's backup settings that are not in force. retention is the one that is.
+// backupOverrides returns the backup settings of this member that the cluster's combined settings override. retention
+// is the retention that is in effect.
 func (o Own) backupOverrides(m *proto.Membership, retention time.Duration) (all []override) {
 	if o.Backup == nil {
 		return nil
@@ -77,5 +79,5 @@ func (o Own) backupOverrides(m *proto.Membership, retention time.Duration) (all 
 	return all
 }
 
-// isLonger compares two retentions, of which 0 has no limit.
+// isLonger reports whether the retention a is longer than b. A retention of 0 is unlimited.
 func isLonger(a, b time.Duration) bool { return b != 0 && (a == 0 || a > b) }

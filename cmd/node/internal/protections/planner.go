@@ -8,18 +8,19 @@ import (
 	"troupe/proto"
 )
 
-// planner chooses the next change of the revocation records.
+// planner chooses the next change to the replicated revocation records that this member should propose.
 //
-// Making a plan takes time for each revocation, and a long list needs a hundred entries. So the planner keeps a plan
-// until all its changes are applied, by this member or by another one with the same list.
+// The time to compute a plan grows with the number of revocations, and publishing a long list takes about a hundred
+// raft entries. So the planner computes a plan once, and keeps it until all its changes are applied. Another member
+// with the same list may propose some of those changes first.
 type planner struct {
 	changes []proto.RevocationChange
-	// The plan was made from these.
+	// lists and records are the inputs from which changes was computed.
 	lists   *certs.OwnLists
 	records *proto.Revocations
 }
 
-// next returns false if there is nothing to propose.
+// next returns the next change to propose, or false if there is none.
 func (p *planner) next(m *proto.Membership, lists *certs.OwnLists,
 	decoder *revocations.Decoder) (proto.RevocationChange, bool) {
 	p.dropApplied(m.Revocations)
@@ -37,7 +38,8 @@ func (p *planner) next(m *proto.Membership, lists *certs.OwnLists,
 	return proto.RevocationChange{Add: text}, text != ""
 }
 
-// discard follows a failed proposal. The rest of the plan may be outdated when the member can propose again.
+// discard drops the current plan. It is called after a failed proposal, because the remaining changes may be outdated
+// by the time the member can propose again.
 func (p *planner) discard() { *p = planner{} }
 
 func (p *planner) dropApplied(records *proto.Revocations) {

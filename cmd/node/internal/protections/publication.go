@@ -7,14 +7,15 @@ import (
 	"troupe/proto"
 )
 
-// Own describes one member.
+// Own holds the ID and the backup settings of the local member.
 type Own struct {
 	ID proto.MemberID
 	// Backup is nil without --backup-url.
 	Backup *proto.BackupSettings
 }
 
-// Publication returns what the member adds to each entry with its name and client URLs. m is its present membership.
+// Publication returns the data that the member attaches to each raft entry in which it publishes its name and client
+// URLs. m is the member's current view of the membership.
 func (o Own) Publication(m *proto.Membership) *proto.Publication {
 	p := &proto.Publication{Settings: proto.MemberSettings{Backup: o.Backup}}
 	lacking, stored := m.WithoutSettings(), m.Settings[o.ID]
@@ -31,7 +32,9 @@ func (o Own) Publication(m *proto.Membership) *proto.Publication {
 	return p
 }
 
-// mustPublish reports whether the stored settings of the member are outdated, or another member has asked for them.
+// mustPublish reports whether this member must publish its settings. That is so if its settings in m are missing or
+// outdated, or if a member has since requested that all members publish again. A cluster without backups and
+// revocations needs no published settings.
 func (o Own) mustPublish(m *proto.Membership) bool {
 	stored := m.Settings[o.ID]
 	if stored == nil {
@@ -49,7 +52,7 @@ func sameBackup(a, b *proto.BackupSettings) bool {
 		a.DefaultRetention == b.DefaultRetention
 }
 
-// lastAsked returns the last entry in which any member has asked, or 0.
+// lastAsked returns the index of the last entry in which any member requested that all members publish again, or 0.
 func lastAsked(m *proto.Membership) (index proto.Index) {
 	for _, s := range m.Settings {
 		index = max(index, s.AskedAt)
@@ -57,7 +60,8 @@ func lastAsked(m *proto.Membership) (index proto.Index) {
 	return index
 }
 
-// recordToRepeat returns the text of a revocation record that another member may lack, or "".
+// recordToRepeat returns the text of a revocation record that must be published again, because it is older than the
+// last request for that (see lastAsked). It returns "" if there is no such record.
 func recordToRepeat(m *proto.Membership) string {
 	asked, records := lastAsked(m), m.Revocations.All()
 	for _, id := range slices.Sorted(maps.Keys(records)) {

@@ -18,7 +18,8 @@ const (
 	retentionFlag = "backup-retention"
 	listFlag      = "client-crl-file"
 
-	// missingLoggedMax is the number of missing revocations beyond which further ones are not logged.
+	// missingLoggedMax limits the warnings about revocations that the member's own file lacks. Once the file lacks this
+	// many, a further change of the count is not logged.
 	missingLoggedMax = 20
 
 	backupHint = "give all members with this --backup-url the same setting, and restart them one at a time; the " +
@@ -30,20 +31,21 @@ const (
 		"one back, and none from troupectl does"
 )
 
-// override is a setting of this member that is not in force.
+// override describes a setting of this member that is not in effect, because the cluster's combined setting differs.
 type override struct {
 	flag string
-	// inForce describes what applies instead.
+	// inForce describes the value that applies instead.
 	inForce string
-	// members are those whose settings cause that. It is empty for revocations, and for keys that no member has
-	// any longer.
+	// members are the names of the members whose settings cause the override. It is empty for revocations, and for backup
+	// keys that are still in effect although no member is configured with them.
 	members []string
-	// missing counts the revocations that the member's file lacks.
+	// missing counts the cluster's revocations that the member's --client-crl-file lacks.
 	missing int
 }
 
-// continues reports whether an earlier override has been logged in its place. A long list arrives in a hundred entries,
-// and a line for each would flood the log.
+// continues reports whether o needs no log line, because the earlier override, which is logged already, covers it. That
+// is so if nothing has changed, or if the file already lacked missingLoggedMax revocations. A long revocation list
+// arrives in about a hundred entries, and one line for each would flood the log.
 func (o override) continues(earlier override) bool {
 	sameCause := o.inForce == earlier.inForce && slices.Equal(o.members, earlier.members)
 	return o.flag == earlier.flag && (sameCause || o.missing > 0 && earlier.missing >= missingLoggedMax)
@@ -60,10 +62,11 @@ func describeRetention(retention time.Duration) string {
 	return retention.String()
 }
 
-// report is what the metrics show. It is immutable.
+// report holds the problems that the actor's metrics show. It is immutable.
 type report struct {
 	overrides []override
-	// unsigned and tooLong are the fields of certs.OwnLists.
+	// unsigned and tooLong count the revocations that are not shared with the other members, because no trusted CA has
+	// signed their list or because the list is too long. They are copied from certs.OwnLists.
 	unsigned, tooLong int
 }
 
@@ -100,7 +103,7 @@ func (r *report) logChanges(before *report, log *zerolog.Logger) {
 		fmt.Sprintf("the list has more than %d entries; drop those of expired certificates", revocations.ListMax))
 }
 
-// collector has series only while there is something to report.
+// collector returns the metrics collector for the latest report. It exports time series only while there is a problem.
 func collector(latest *atomic.Pointer[report]) prometheus.Collector {
 	return reportCollector{
 		latest: latest,
