@@ -15,26 +15,29 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// Repair number N moves the files to damaged/N inside the data directory. That has the layout of a data directory, so
-// that troupectl can read it. Only files move, because every directory may be a mount point or a symbolic link. A file
-// on another file system stays in its directory, as .NAME.N.damaged.
+// Repair number N moves the corrupt files to damaged/N inside the data directory. That directory has the layout of a
+// data directory, so that troupectl can read it.
+//
+// A repair moves single files and never a directory, because any directory may be a mount point or a symbolic link. A
+// file on another file system cannot be renamed into damaged/N. It stays in its directory, and is renamed to
+// .NAME.N.damaged.
 var (
 	numberedDir  = regexp.MustCompile(`^(\d{1,9})$`)
 	numberedFile = regexp.MustCompile(`^\..*\.(\d{1,9})\.damaged$`)
 )
 
-// AsideDir is where the damaged files are kept.
+// AsideDir returns the directory, DATA-DIR/damaged, in which repairs keep the corrupt files.
 func (d Dir) AsideDir() string { return filepath.Join(config.DataDir(d.Config), "damaged") }
 
-// Kept describes the files that repairs have set aside.
+// Kept describes the corrupt files that earlier repairs have renamed and kept.
 type Kept struct {
-	// Repairs are the numbers of those repairs, in order.
+	// Repairs are the numbers of the repairs whose files still exist, in ascending order.
 	Repairs []int
-	// Patterns match the files in a shell.
+	// Patterns are shell patterns that match the kept files.
 	Patterns []string
 }
 
-// Kept returns what is left of earlier repairs.
+// Kept lists the corrupt files that remain from earlier repairs.
 func (d Dir) Kept() (kept Kept, err error) {
 	for _, place := range []struct {
 		dir, pattern string
@@ -50,7 +53,7 @@ func (d Dir) Kept() (kept Kept, err error) {
 		}
 		for _, name := range names {
 			if match := place.numbered.FindStringSubmatch(name); match != nil {
-				number, _ := strconv.Atoi(match[1]) // it is a few digits
+				number, _ := strconv.Atoi(match[1]) // cannot fail: the pattern matches at most nine digits
 				kept.Repairs = append(kept.Repairs, number)
 				kept.Patterns = append(kept.Patterns, filepath.Join(place.dir, place.pattern))
 			}
@@ -60,13 +63,15 @@ func (d Dir) Kept() (kept Kept, err error) {
 	return Kept{slices.Compact(kept.Repairs), slices.Compact(kept.Patterns)}, nil
 }
 
-// isMembers reports whether a name in the snapshot or WAL directory is one that a member writes.
+// isMembers reports whether a file in the snapshot or WAL directory has a name that a member writes. A repair moves
+// only such files.
 func isMembers(name string) bool {
 	return name == "db" || name == rolledBackName ||
 		slices.Contains([]string{".wal", ".snap", ".db", ".tmp", ".broken", ".refused"}, filepath.Ext(name))
 }
 
-// setAside can be repeated after a crash.
+// setAside moves the corrupt database, WAL and snapshot files to damaged/N, where N is r.Number. It is safe to call
+// again after a crash.
 func (d Dir) setAside(r *Record) error {
 	number := strconv.Itoa(r.Number)
 	aside := filepath.Join(d.AsideDir(), number)
@@ -82,7 +87,9 @@ func (d Dir) setAside(r *Record) error {
 	return d.moveFiles(config.WalDirOf(d.Config), filepath.Join(aside, "member", "wal"), number)
 }
 
-// moveFindings keeps the findings with the files that they speak of. The record's next write makes the removal durable.
+// moveFindings moves member/findings, the record of detected faults, into the directory aside, so that it stays with
+// the corrupt files that it describes. The next write of the repair record syncs the directory, which makes the removal
+// durable.
 func (d Dir) moveFindings(aside string) error {
 	path := findings.Path(config.DataDir(d.Config))
 	content, err := datafiles.ReadSmall(d.Disk, path)

@@ -10,15 +10,18 @@ import (
 	"troupe/cmd/node/internal/datafiles"
 )
 
-// The draft is the record under its temporary name, which writing the record takes over. Its existence says that the
-// member may have asked to be replaced, so that a removal of its old ID is its own doing.
+// The draft is the repair record under its temporary name, member/repair.tmp. Writing the real record reuses and
+// renames that file. A member writes the draft before it asks the cluster to replace it. So if the draft exists and the
+// member's old ID has been removed from the cluster, the member assumes that its own request caused the removal.
 
-// probeName ends like the files that etcd and a start pass over, in case a crash leaves it behind.
+// probeName is the name of the test file that Draft writes. It ends in .tmp, so that both etcd and troupe ignore the
+// file if a crash leaves it behind.
 const probeName = "probe.tmp"
 
 func (d Dir) draftPath() string { return d.recordPath() + datafiles.DraftSuffix }
 
-// Draft shows that the member can write, rename and remove files wherever a repair does.
+// Draft verifies that the member can write, rename and remove files in every directory that a repair changes. It then
+// writes r as the draft, which is the repair record under a temporary name.
 func (d Dir) Draft(r *Record) error {
 	for _, dir := range []string{config.DataDir(d.Config), config.SnapDirOf(d.Config), config.WalDirOf(d.Config)} {
 		probe := filepath.Join(dir, probeName)

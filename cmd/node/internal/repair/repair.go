@@ -1,16 +1,20 @@
-// Package repair prepares the replacement of a member whose files are damaged.
+// Package repair handles the files of a member whose database or WAL is corrupt, so that the member can rejoin its
+// cluster as a new member.
 //
-// The damaged files stay as they are until the member's own cluster has admitted it under a new ID, which proves that a
-// quorum has the data. The file member/repair records each step, so that a start after a crash goes on from there:
+// The corrupt files stay untouched until the member's own cluster has admitted the member under a new ID. That
+// admission proves that a quorum has the data. The repair record, which is the file member/repair, tracks the steps, so
+// that a start after a crash can continue the repair:
 //
-//  1. Before it asks to be admitted, the member writes a draft of the record, and a probe in each of its directories.
-//     One that cannot write would otherwise be replaced at every start.
-//  2. The record is written. From now on the directory does not count as empty, whatever else it holds.
-//  3. The database, the WAL and the snapshot files are set aside, and the record says so.
+//  1. Before the member asks to be admitted, it writes a test file in each of its directories, and a draft of the
+//     record. Without this test, a member that cannot write would be replaced again at every start.
+//  2. After the admission, the member writes the record. While the record exists, the data directory never counts as
+//     the empty directory of a new member.
+//  3. The member moves the database, the WAL and the snapshot files to damaged/N, and sets Record.Aside.
 //  4. The caller creates a new database and WAL, and the record is removed.
 //
-// Files that were set aside are never deleted. Those of two repairs prevent a third until the operator removes them.
-// A disk that keeps failing can therefore neither fill up nor keep the membership changing.
+// The moved files are never deleted automatically. While the files of two repairs exist, a third repair is rejected
+// until the operator removes them. So a disk that keeps failing can neither fill up with old files nor cause endless
+// membership changes.
 package repair
 
 import (
@@ -32,7 +36,7 @@ import (
 // keptMax is the number of repairs whose files may exist at once.
 const keptMax = 2
 
-// newWALBytes is the space for the new WAL: one segment and its spare.
+// newWALBytes is the disk space that the new WAL needs: one segment, and one spare segment.
 const newWALBytes = 128 << 20
 
 // Dir is a member's data directory and WAL directory.
@@ -43,18 +47,19 @@ type Dir struct {
 
 // Record describes a repair.
 type Record struct {
-	// Number is higher than that of any repair whose files are kept.
+	// Number identifies the repair. It is higher than the number of every earlier repair whose files still exist.
 	Number int `json:"number"`
-	// Damage is the error that was found.
+	// Damage is the text of the error that showed the corruption.
 	Damage string               `json:"damage"`
 	Origin autobootstrap.Origin `json:"origin"`
-	// Aside says that all damaged files are out of the way, so that those in their place are new.
+	// Aside is true once all corrupt files have been moved away. Any database or WAL at the normal paths is then new.
 	Aside bool `json:"aside"`
 }
 
 func (d Dir) recordPath() string { return filepath.Join(config.DataDir(d.Config), "member", "repair") }
 
-// Prepare returns the record for a repair, or why there can be none. It writes nothing.
+// Prepare returns the record for a new repair, or an error that explains why a repair is not possible. It writes
+// nothing.
 func (d Dir) Prepare(damage error, inspect func(path string) (raftactor.DatabaseState, error)) (*Record, error) {
 	kept, err := d.Kept()
 	if err != nil {
@@ -77,7 +82,8 @@ func (d Dir) Prepare(damage error, inspect func(path string) (raftactor.Database
 	return &Record{Number: slices.Max(append(kept.Repairs, 0)) + 1, Damage: damage.Error(), Origin: origin}, nil
 }
 
-// origin asks the WAL whose the files are, or else the database.
+// origin determines which cluster and member the corrupt files belong to. It reads the IDs from the WAL. If that fails,
+// it uses the member list in the database.
 func (d Dir) origin(inspect func(path string) (raftactor.DatabaseState, error)) (origin autobootstrap.Origin, _ error) {
 	meta, walErr := raftactor.LookUpLogMeta(d.Disk, config.WalDirOf(d.Config))
 	if meta.Cluster != 0 {
@@ -107,7 +113,8 @@ func (d Dir) checkSpace() error {
 	dataDir := config.SnapDirOf(d.Config)
 	walDir := config.WalDirOf(d.Config)
 	needed := d.databaseBytes()
-	if d.Disk.Usage(dataDir).TotalBytes == d.Disk.Usage(walDir).TotalBytes { // likely one file system
+	// If both directories report the same total size, they are probably on one file system.
+	if d.Disk.Usage(dataDir).TotalBytes == d.Disk.Usage(walDir).TotalBytes {
 		needed += newWALBytes
 	}
 	if err := d.requireFree(dataDir, needed); err != nil {
@@ -124,18 +131,20 @@ func (d Dir) requireFree(dir string, needed int64) error {
 	return nil
 }
 
-// databaseBytes is 0 for a database that is missing: the space that it took is free for the next.
+// databaseBytes returns the size of the corrupt database, as an estimate of the space that the new one needs. It
+// returns 0 if the database is missing, because the space that the file took is then free already.
 func (d Dir) databaseBytes() int64 {
 	file, err := d.Disk.Open(config.FilePathOf(d.Config))
 	if err != nil {
 		return 0
 	}
-	defer func() { _ = file.Close() }() // it was not written
+	defer func() { _ = file.Close() }() // the file was only read
 	size, _ := file.Size()
 	return size
 }
 
-// Begin sets the damaged files aside. Call it only once the cluster has admitted the member.
+// Begin writes the repair record and moves the corrupt files to damaged/N. Call it only after the cluster has admitted
+// the member under its new ID.
 func (d Dir) Begin(r *Record) error {
 	if err := d.write(r); err != nil {
 		return err
@@ -147,7 +156,8 @@ func (d Dir) Begin(r *Record) error {
 	return d.write(r)
 }
 
-// Resume returns the record of an interrupted repair, after completing its Begin, or nil.
+// Resume returns the record of a repair that was interrupted, or nil if there is none. If the corrupt files have not
+// all been moved yet, it moves them first.
 func (d Dir) Resume() (*Record, error) {
 	text, err := datafiles.ReadSmall(d.Disk, d.recordPath())
 	if err != nil || text == nil {
@@ -163,12 +173,12 @@ func (d Dir) Resume() (*Record, error) {
 			"--force-new-cluster, or, %s", config.DataDir(d.Config), advice)
 	}
 	if r.Aside {
-		return &r, d.syncRecord() // the last process may have died before that
+		return &r, d.syncRecord() // the previous process may have crashed before it synced the record
 	}
 	return &r, d.Begin(&r)
 }
 
-// End removes the record. Call it once the new WAL exists.
+// End completes a repair by removing its record. Call it once the new WAL exists.
 func (d Dir) End() error {
 	if err := d.Disk.Remove(d.recordPath()); err != nil {
 		return err
@@ -176,7 +186,7 @@ func (d Dir) End() error {
 	return d.syncRecord()
 }
 
-// Enabled reports whether the flags ask for repairs.
+// Enabled reports whether the flags allow the member to repair itself.
 func Enabled(c *config.Config) bool {
 	return c.InitialClusterState == config.StateAuto && !c.ForceNewCluster
 }
