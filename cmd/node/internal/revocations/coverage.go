@@ -9,7 +9,7 @@ import (
 	"slices"
 )
 
-// The extensions of RFC 5280, sections 5.2 and 5.3.3, that matter here.
+// The object identifiers of the CRL extensions that this package examines. See RFC 5280, sections 5.2 and 5.3.3.
 const (
 	oidCRLNumber                = "2.5.29.20"
 	oidDeltaCRLIndicator        = "2.5.29.27"
@@ -17,11 +17,12 @@ const (
 	oidCertificateIssuer        = "2.5.29.29"
 	oidAuthorityKeyID           = "2.5.29.35"
 
-	// tagIndirectCRL is the field indirectCRL of an issuing distribution point.
+	// tagIndirectCRL is the ASN.1 tag of the field indirectCRL in an issuing distribution point.
 	tagIndirectCRL = 4
 )
 
-// Coverage describes which revocations a list contains. The zero value is a full list: all those of its signer.
+// Coverage describes which of a CA's revocations a revocation list (CRL) contains. The zero value describes a full
+// list, which contains all revocations of the CA that has signed it.
 type Coverage struct {
 	// Scope is empty unless the list is restricted, for example to CA certificates or to one distribution point. Lists
 	// with equal scopes cover the same certificates.
@@ -34,8 +35,9 @@ type Coverage struct {
 	Indirect bool `json:"indirect,omitempty"`
 }
 
-// CoverageOf never fails, because etcd accepts any extension. An unknown critical extension may restrict the list in
-// any way, so it counts as a scope.
+// CoverageOf derives the coverage of a revocation list from its extensions. It never fails, because etcd accepts lists
+// with any extension. An unknown critical extension could restrict the list in any way, so it becomes part of the
+// Scope.
 func CoverageOf(list *x509.RevocationList) (c Coverage) {
 	for _, e := range list.Extensions {
 		switch id := e.Id.String(); id {
@@ -69,8 +71,9 @@ func namesItsIssuer(entry x509.RevocationListEntry) bool {
 	return slices.ContainsFunc(entry.Extensions, isIssuer)
 }
 
-// includes reports whether a later list with this coverage repeats every revocation of an earlier one that still
-// applies. Only then does a missing entry mean that the CA has taken the revocation back.
+// includes reports whether a newer list with the coverage c must repeat every revocation that an older list with the
+// coverage earlier contains and that is still valid. Only in that case does an entry that is missing from the newer
+// list mean that the CA has canceled the revocation.
 func (c Coverage) includes(earlier Coverage) bool {
 	switch {
 	case c.Scope != earlier.Scope:

@@ -1,9 +1,11 @@
-// Package revocations merges the members' revocation lists into the records that raft replicates.
+// Package revocations merges the members' certificate revocation lists (CRLs) into a set of records that raft
+// replicates.
 //
-// A record names one list, and has some of the serial numbers that the list revokes. A certificate is revoked while any
-// record has its serial number. Each member compares the records with its own lists, and proposes the changes that Plan
-// returns. Applying a change only adds and deletes records, so two changes that race can at worst keep a revocation for
-// a little longer. The next Plan then corrects that.
+// A record identifies one list, and contains some of the serial numbers that the list revokes. A certificate is revoked
+// as long as any record contains its serial number. Each member compares the records with its own lists, and proposes
+// the changes that Plan returns. A change only adds and deletes whole records. So if the changes of two members race,
+// at worst a revocation stays in effect a little longer, until the next call of Plan corrects it.
 //
-// The package is pure. Package certs parses the lists, checks their signatures, and matches certificates.
+// The package does no I/O. Package certs parses the lists, checks their signatures, and matches certificates against
+// them.
 package revocations

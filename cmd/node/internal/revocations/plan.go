@@ -7,19 +7,22 @@ import (
 )
 
 const (
-	// ListMax is the most revocations that a shared list may have. They take about 9 MB in the database.
+	// ListMax is the highest number of revocations in a list that is shared with the other members. A list of that length
+	// takes about 9 MB in the database.
 	ListMax = 200_000
-	// recordBytesMax bounds the serial numbers in one record, and so the size of a raft entry.
+	// recordBytesMax limits the total size of the serial numbers in one record, and so the size of a raft entry.
 	recordBytesMax = 32 << 10
-	// mergedMax bounds the records that one change deletes.
+	// mergedMax limits how many records mergeSmallRecords deletes in one change.
 	mergedMax = 64
 )
 
-// Plan returns the next changes by which the records come to agree with a member's own lists, or none if they agree.
-// Call it again when those changes are applied.
+// Plan compares the replicated records with a member's own revocation lists, and returns the next changes that bring
+// the records up to date. It returns no changes if the records are up to date. Call it again after the changes have
+// been applied.
 //
-// Additions come first. So a list is on record before it takes any revocation back, and members that still have an
-// earlier list do not add that revocation again.
+// Plan returns deletions only when nothing is left to add. So a newer list has a record before any revocation that it
+// cancels is deleted. Members that still have an older list can then see that their list is outdated, and do not add
+// the revocation again.
 func Plan(records []*Record, own []*List) []proto.RevocationChange {
 	own = slices.DeleteFunc(slices.Clone(own), func(l *List) bool { return isOutdated(l, records) })
 	for _, l := range own {
@@ -46,10 +49,12 @@ func isOutdated(l *List, records []*Record) bool {
 	return slices.ContainsFunc(records, func(r *Record) bool { return r.Signer == l.Signer && r.replaces(l.Version) })
 }
 
-// additions returns the changes that add what l has and the records of its signer lack.
+// additions returns the changes that add the serial numbers of the list l that are missing from records. All records
+// must have the same signer as l.
 //
-// A list without new revocations gets a record too, if it replaces one on record. Say that list 1 revokes app, list 2
-// takes that back, and list 3 revokes app again. Without a record of list 3, a member with list 2 would admit app.
+// A list that adds no serial number still gets a record if it replaces a recorded list. Suppose that list 1 revokes a
+// certificate, list 2 cancels that revocation, and list 3 revokes the certificate again. If only list 1 were recorded,
+// a member that has list 2 would delete the revocation and accept the certificate.
 func additions(records []*Record, l *List) (changes []proto.RevocationChange) {
 	missing := missingFrom(records, l)
 	replacesOne := slices.ContainsFunc(records, func(r *Record) bool { return l.replaces(r.Version) })
@@ -67,7 +72,7 @@ func additions(records []*Record, l *List) (changes []proto.RevocationChange) {
 func missingFrom(records []*Record, l *List) (missing []string) {
 	recorded := make([]bool, len(l.Serials))
 	for _, r := range records {
-		if l.Indirect && !r.Indirect { // the record matches fewer certificates
+		if l.Indirect && !r.Indirect { // a direct list's record matches fewer certificates than an indirect list
 			continue
 		}
 		for _, serial := range r.Serials {
@@ -84,7 +89,7 @@ func missingFrom(records []*Record, l *List) (missing []string) {
 	return missing
 }
 
-// countFitting returns how many of the serial numbers fit into one record. The first one always does.
+// countFitting returns how many of the leading serial numbers fit into one record. The first serial number always fits.
 func countFitting(serials []string) int {
 	bytes := 0
 	for i, serial := range serials {
@@ -95,8 +100,9 @@ func countFitting(serials []string) int {
 	return len(serials)
 }
 
-// mergeSmallRecords adds a record of l with these serial numbers, and moves earlier records into it while they fit.
-// Otherwise each list that a CA ever issues would leave a record.
+// mergeSmallRecords returns a change that adds a record of the list l with the given serial numbers. The change also
+// merges older records into the new record, as far as they fit and l still revokes all their serial numbers. Without
+// merging, every list that a CA ever issues would leave a record behind.
 func mergeSmallRecords(records []*Record, l *List, serials []string) (change proto.RevocationChange) {
 	lacks := func(serial string) bool { return !l.Has(serial) }
 	for _, r := range records {
@@ -113,7 +119,7 @@ func mergeSmallRecords(records []*Record, l *List, serials []string) (change pro
 	return change
 }
 
-// remaining returns the serial numbers of a record that the member's own lists have not taken back.
+// remaining returns the serial numbers of the record r whose revocation has not been canceled by a newer list in own.
 func remaining(r *Record, own []*List) []string {
 	if !slices.ContainsFunc(own, func(l *List) bool { return l.Signer == r.Signer && l.replaces(r.Version) }) {
 		return r.Serials

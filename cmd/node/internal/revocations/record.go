@@ -11,12 +11,13 @@ import (
 	"troupe/proto"
 )
 
-// List is a revocation list whose signature has been checked, or the part of it that one record has.
+// List is a certificate revocation list whose signature has been verified. Inside a Record, it contains only that
+// record's part of the serial numbers.
 type List struct {
 	// Signer is a hash of the name and the public key of the CA that has signed the list.
 	Signer string `json:"signer"`
 	Version
-	// Serials are in hexadecimal, and sorted as strings.
+	// Serials are the serial numbers of the revoked certificates, in hexadecimal and sorted as strings.
 	Serials []string `json:"-"`
 }
 
@@ -38,7 +39,7 @@ type Record struct {
 	List
 }
 
-// decode returns nil for a text that this release does not understand.
+// decode parses the text of a record. It returns nil if this release cannot parse the text.
 func decode(id, text string) *Record {
 	header, serials, _ := strings.Cut(text, "\n")
 	r := &Record{ID: id}
@@ -49,7 +50,8 @@ func decode(id, text string) *Record {
 	return r
 }
 
-// Decoder decodes each record only once. Its zero value is ready for use, by any goroutine.
+// Decoder decodes revocation records and caches the results, so that each record is decoded only once. The zero value
+// is ready for use, and is safe for concurrent use.
 type Decoder struct {
 	mu      sync.Mutex
 	source  *proto.Revocations

@@ -2,22 +2,26 @@ package revocations
 
 import "math/big"
 
-// Version tells apart the lists of one CA.
+// Version identifies one revocation list among those of a CA, and determines which of two lists is newer.
 type Version struct {
-	// Number is nil if the list has none.
+	// Number is the CRL number, or nil if the list has none.
 	Number *big.Int `json:"number,omitempty"`
 	// Date is the list's thisUpdate, in Unix time.
 	Date int64 `json:"date"`
-	// AddsOnly is set for the CAs of `troupectl init`, which never take a revocation back. A later list of theirs that
-	// lacks one comes from an old copy of their directory.
+	// AddsOnly is true for lists from a CA that `troupectl init` has created. Such a CA never cancels a revocation. If a
+	// newer list lacks a revocation, it was issued from an old copy of the CA's directory.
 	AddsOnly bool `json:"addsOnly,omitempty"`
 	Coverage
 }
 
-// Supersedes reports whether a revocation that an earlier list has, and this one lacks, was taken back.
+// Supersedes reports whether the list v replaces the list earlier. If so, a revocation that is in earlier but not in v
+// has been canceled by the CA.
 //
-// The date counts only where the number cannot: without a number, between two scopes, which a CA may number separately,
-// and if mayBeRenumbered is set because the two lists may be from different CAs of the same name.
+// The CRL numbers normally decide which list is newer. The dates are used only in these cases:
+//
+//   - One of the lists has no number.
+//   - The lists have different scopes, which a CA may number separately.
+//   - mayBeRenumbered is true, which means that the lists may come from different CAs with the same name.
 func (v Version) Supersedes(earlier Version, mayBeRenumbered bool) bool {
 	if v.AddsOnly || !v.includes(earlier.Coverage) {
 		return false
@@ -32,13 +36,15 @@ func (v Version) Supersedes(earlier Version, mayBeRenumbered bool) bool {
 	return (!numbered || mayBeRenumbered) && v.Date > earlier.Date
 }
 
-// replaces is Supersedes for two lists with the same signer. It also requires that the date does not go back: a list
-// with a lower number and a later date comes from an old copy of the CA's directory, and its revocations are new.
+// replaces is Supersedes for two lists with the same signer, but also requires that v's date is not before earlier's.
+// Suppose that earlier has a lower number but a later date. It was then issued from an old copy of the CA's directory,
+// and its revocations are new ones that v must not cancel.
 func (v Version) replaces(earlier Version) bool {
 	return v.Date >= earlier.Date && v.Supersedes(earlier, false)
 }
 
-// follows reports whether v can stand for another list in a record: v replaces every list that the other one replaces.
+// follows reports whether a record of the list v can take the place of a record of the list other. That is so if both
+// have the same coverage and v is at least as new, so that v replaces every list that other replaces.
 func (v Version) follows(other Version) bool {
 	return v.equals(other.Coverage) && v.Date >= other.Date &&
 		(v.Number == nil) == (other.Number == nil) && (v.Number == nil || v.Number.Cmp(other.Number) >= 0)
