@@ -13,21 +13,21 @@ import (
 	"troupe/actors"
 )
 
-// digestTimePerKey is what a comparison is allowed for each key. A walk takes a tenth of that on an idle member,
-// and a quarter beside requests.
+// digestTimePerKey is the time per key that is added to the timeout of a comparison, because a digest reads all keys. A
+// digest takes a tenth of this time on an idle member, and a quarter on a member that serves requests.
 const digestTimePerKey = time.Microsecond
 
-// advice ends every message about a difference.
+// advice is appended to the messages that report a difference between the data of members.
 const advice = "That follows when members are restored from different backups, or some have lost their volumes and " +
 	"founded the cluster again. Either side may hold writes that the other lacks, so keep every data directory, and " +
 	`see "Members that differ" in docs/split.md`
 
-// ErrOldMembers is what a restored member stops with if the majority is from before its restore. Nothing is wrong with
-// its files.
+// ErrOldMembers is the error with which a restored member stops if a majority of the voters still runs on the data from
+// before the restore. It does not mean that the member's own files are faulty.
 var ErrOldMembers = errors.New("it was restored from a backup, but they still run on their old data. To keep their " +
 	`data, see "Replace a member" in docs/members.md. To go back to the backup, stop them and restore them too`)
 
-// actor is the shell: it gives messages to the core and executes the effects.
+// actor passes each message to core, which makes all decisions, and executes the effects that core returns.
 type actor struct {
 	client        *Client
 	cfg           *Config

@@ -1,35 +1,45 @@
-// Package samedata is the actor `compare`, which keeps members with different data apart.
+// Package samedata implements the actor `compare`, which keeps members with different data from forming one cluster.
 //
-// Raft assumes that members with the same log have the same data. An operator can break that with one slip: each host
-// restores another snapshot, or two members lose their volumes and found the cluster again before the third returns.
-// IDs come from the flags and every history begins with the same terms, so raft notices nothing.
+// Raft assumes that members with the same log have the same data. A single operator error can break that. For example,
+// each host may restore a different snapshot. Or two members may lose their volumes and bootstrap the cluster again
+// before the third returns. The members are then on different timelines, which means that their data does not descend
+// from the same state. Raft does not notice, because the IDs are derived from the flags and every timeline begins with
+// the same terms.
 //
-// # The rule
+// # The rules
 //
-// Members of one history never hold different things for one index or one revision. proof.go has the ways in
-// which a member shows that a peer does. Nothing else counts: a peer that is silent, damaged, etcd or an older troupe
-// proves nothing.
+// Members on the same timeline never have different data at the same index or revision. proof.go contains the checks
+// that can prove such a difference. Only such a proof counts: a peer that does not respond, has a corrupt database, or
+// runs etcd or an older troupe is not taken to differ. To admit a peer means to let raft exchange messages with it.
 //
-//   - A member that starts compares with each peer before raft talks to it, and so does each peer that it asks. That
-//     also covers a member that was only cut off. A peer that sends raft messages but does not answer is admitted after
-//     an election timeout. Until the member has caught up, this also holds for peers that its files do not list.
-//   - An agreement with a peer that is behind is not final: the histories may part later. So the member compares again
-//     until both have reached the index and the revision of the one that was ahead, and once more before it serves.
-//   - A peer whose revision is compacted here may catch up, but neither reads nor leads until it has agreed or
-//     caught up.
-//   - A founder that a peer knows to have run before has lost its volume. It stops before it has voted.
-//   - A peer that knows a member which was just restored to have run is from before the restore, and so differs.
-//   - Raft does not talk to a peer that differs, until that starts again. The peer is told.
-//   - A member that differs from a majority of the voters stops, and its next start is refused, unless it was
-//     just restored and they were not. One that differs from fewer begins to serve only if a majority agrees with it.
-//   - A sole voter listens for the members that it may have forgotten (listen.go).
+//   - A starting member compares its data with each peer before it admits that peer. A peer that receives the request
+//     compares too, which also covers a peer that was only cut off and has not restarted. Until the member has caught
+//     up, it also compares with peers that are not in its member list.
+//   - A peer that sends raft messages, but does not respond to the comparison, is admitted after an election timeout.
+//   - An agreement with a peer that is behind is not final, because the timelines may diverge at a later revision. So
+//     the member compares again until both have reached the index and the revision of the one that was ahead. It
+//     compares once more before it serves.
+//   - If this member has compacted the peer's current revision, the peer may catch up. But the peer can neither make
+//     linearizable reads nor become the leader until its data has matched or it has caught up.
+//   - If a member has just bootstrapped, but a peer's data shows that the member has run before, the member has lost
+//     its volume. It stops before it has voted.
+//   - If a member has just been restored, but a peer's data shows that the member has run before, the peer still has
+//     the data from before the restore. The peer counts as different.
+//   - Raft ignores a peer with different data until that peer restarts. The peer is informed of the difference.
+//   - A member whose data differs from that of a majority of the voters stops. Its next start is rejected too, unless
+//     the member was just restored and the majority was not.
+//   - A member whose data differs from that of fewer voters begins to serve only if a majority agrees with it.
+//   - A sole voter waits briefly for connections from members of a cluster that it may have forgotten (see listen.go).
 //
-// For example, m1 and m2 have founded the cluster again, and have 40 new keys. m3 returns with 5 old ones, at revision
-// 6. It asks both for their digest at revision 6, and stops before it has exchanged an entry with them.
+// For example, m1 and m2 have bootstrapped the cluster again, and have 40 new keys. m3 returns with 5 old keys, at
+// revision 6. It requests the digest at revision 6 from both, finds the difference, and stops before it has exchanged
+// an entry with them.
 //
 // # Limits
 //
-// Leases and passwords are not compared, users only after a restore (users.go), and a digest covers only the newest
-// values. A member whose revision the others have compacted may be admitted without proof if it has run in their
-// history too. Their snapshot or their entries then overwrite its data.
+// Leases and passwords are not compared. Users are compared only after a restore (see users.go). A digest covers only
+// the newest value of each key.
+//
+// A difference can go unnoticed if the peers have compacted a member's revision, and that member has also run on their
+// timeline. The member may then be admitted, and the peers' snapshot or entries overwrite its data.
 package samedata

@@ -6,41 +6,47 @@ import (
 	"troupe/proto"
 )
 
-// state is how far the comparison with a peer has come.
+// state is the progress of the data comparison with one peer. The states form four groups:
 //
-//	unchecked → running → overdue        raft does not talk to it yet
-//	unproved, silent, blind, farBehind   admitted, and asked again
-//	agrees, opaque                       admitted for good
-//	differs, predecessor, gone           shut out
+//	unchecked → running → overdue        raft does not exchange messages with the peer yet
+//	unproved, silent, blind, farBehind   the peer is admitted to raft, and the comparison is repeated
+//	agrees, opaque                       the peer is admitted to raft, and the result is final
+//	differs, predecessor, gone           the peer is shut out of raft
 //
-// Any answer leads from the first two lines to a later one. A new run of the peer leads back to unchecked.
+// A response moves a peer out of the first group, and can move it from the second group to the third or fourth. When a
+// peer restarts, its state returns to unchecked.
 type state uint8
 
 const (
-	// unchecked has not answered since this member or the peer started.
+	// An unchecked peer has not responded to a comparison since this member or the peer started.
 	unchecked state = iota
-	// running has lately been heard, and overdue has had the time to answer since.
+	// A running peer has recently sent a message, but has not responded to the comparison yet. It becomes overdue when the
+	// timeout for its response has passed.
 	running
 	overdue
 
-	// unproved has answered without a difference, but the agreement is not final.
+	// An unproved peer has responded and no difference was found, but the agreement is not final yet.
 	unproved
-	// silent has not answered the last question.
+	// A silent peer has not responded to the last comparison request.
 	silent
-	// blind has given an answer that could not be used, because either side has lost its database.
+	// A blind peer has responded, but no comparison was possible, because the peer or this member has lost its database.
 	blind
-	// farBehind has neither agreed nor caught up, and has last answered with a revision that is compacted here.
+	// A farBehind peer has last responded with a revision that this member has compacted. Its data has not matched at any
+	// revision yet, and it has not caught up.
 	farBehind
 
-	// agrees has the same data, and opaque runs a program that cannot tell. Neither is asked again.
+	// A peer in the state agrees has the same data as this member. An opaque peer runs a program that does not support the
+	// comparison, such as etcd. The retry timer repeats the comparison for neither.
 	agrees
 	opaque
 
-	// differs is asked only to learn whether it has started again.
+	// A peer in the state differs has different data. It is queried only to detect that it has restarted.
 	differs
-	// predecessor differs, because it is from before this member's restore.
+	// A predecessor peer has different data, because this member was restored and the peer still has the data from before
+	// the restore.
 	predecessor
-	// gone has differed, but does not answer. It may have been put right since.
+	// A gone peer was found to have different data, but does not respond at present. An operator may have corrected its
+	// data since.
 	gone
 )
 
@@ -53,18 +59,20 @@ func (s state) shutOut() bool        { return s >= differs }
 type peer struct {
 	proto.Member
 	state
-	// run is the peer's last known one. The following three fields are about that run.
+	// run is the peer's last known run ID, which changes at each of its starts. The fields level, agreedAt and proof apply
+	// only to that run.
 	run string
-	// level is what both must have reached for an agreement to be final.
+	// level is the index and the revision that both this member and the peer must reach before an agreement is final.
 	level    position
 	agreedAt proto.Revision
 	proof    string
-	// asks counts the running comparisons.
+	// asks counts the comparisons with this peer that are in progress.
 	asks int
 }
 
-// noteRun forgets what was known about an earlier run. Both sides must compare, because only the one that is behind
-// can find a proof where revisions are compacted.
+// noteRun records the peer's run ID. If the ID is new, the peer has restarted, so noteRun discards the results for the
+// earlier run and this member compares again. It is not enough that the restarted peer compares: if revisions are
+// compacted, only the side that is behind can prove a difference.
 func (p *peer) noteRun(run string) {
 	if p.run == run {
 		return
@@ -78,7 +86,7 @@ func (p *peer) noteRun(run string) {
 	p.proof = ""
 }
 
-// noteSilence takes a question that got no answer.
+// noteSilence updates the state after the peer has failed to respond to a comparison request.
 func (p *peer) noteSilence() {
 	switch {
 	case p.state == unproved, p.state == farBehind:
@@ -88,9 +96,11 @@ func (p *peer) noteSilence() {
 	}
 }
 
-// noteResponse takes an answer that shows no difference.
+// noteResponse updates the state after a comparison that has found no difference.
 func (p *peer) noteResponse(m compared) {
-	// A client may compact at the newest revision faster than members answer, which puts a sound peer behind for good.
+	// A client may compact at the newest revision faster than members respond, so a healthy peer's revision could always
+	// be compacted here. To keep such a peer from staying farBehind forever, it counts as caught up once both sides have
+	// applied the index in p.level.
 	caughtUp := p.level.applied != 0 && m.lower >= p.level.applied
 	p.level.applied = cmp.Or(p.level.applied, m.higher.applied)
 	p.level.revision = cmp.Or(p.level.revision, m.higher.revision)

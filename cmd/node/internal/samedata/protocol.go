@@ -11,50 +11,60 @@ import (
 type message interface{ isMessage() }
 
 type (
-	// observed begins each turn.
+	// observed carries the member's current state. The actor passes it to the core before each batch of messages.
 	observed struct {
 		// members is nil until the first configuration is applied.
 		members *proto.Membership
 		applied proto.Index
-		// replaying says that committed entries are still to be applied, which may change the members.
+		// replaying is true while entries that were committed before the start have not all been applied. They may still
+		// change the membership.
 		replaying bool
-		// responseTimeout is how long a peer that runs may take to answer.
+		// responseTimeout is how long a running peer may take to respond to a comparison request.
 		responseTimeout time.Duration
 	}
-	// heard says that raft has dropped a message of an unchecked peer. It may be dropped, since more follow.
+	// heard reports that raft has dropped a message from a peer whose data has not been compared yet. A full mailbox may
+	// drop heard, because the peer sends more messages.
 	heard struct{ peer proto.MemberID }
-	// questioned says that a peer has asked about this member's data. It may be dropped, since the peer asks again.
+	// questioned reports that a peer has sent this member a comparison request. A full mailbox may drop it, because the
+	// peer repeats the request.
 	questioned struct{ peerapi.Comparer }
-	// compared is the end of an ask.
+	// compared is the result of a comparison that an ask effect has started.
 	compared struct {
 		peer proto.MemberID
-		// run is the peer's, or "" if it has not answered. assumed is ask.run.
+		// run is the run ID in the peer's response, or "" if the peer has not responded. assumed is the run ID that this
+		// member expected, from ask.run.
 		run, assumed  string
 		cannotCompare bool
-		// blind says that either side has lost its database, and farBehind that the peer's revision is compacted here.
+		// blind is true if either side has lost its database. farBehind is true if this member has compacted the peer's
+		// current revision.
 		blind, farBehind bool
-		// listsAsStarted says that the peer knows this member's client URLs.
+		// listsAsStarted is true if the peer's member list has client URLs for this member, which shows that this member has
+		// run before.
 		listsAsStarted bool
-		// late says that the question has waited for the peer, and both have passed the revision that it has named.
+		// late is true if the request was sent before the peer was known to run, and both sides have since passed the
+		// revision in the request. The result is then outdated.
 		late bool
-		// usersPending says that the users could not be compared, because one side has yet to apply a change.
+		// usersPending is true if the users could not be compared, because one side has yet to apply a change to them.
 		usersPending bool
-		// proof says how the data differs, or is "".
+		// proof describes how the data differs. It is "" if no difference was found.
 		proof string
-		// lower is the smaller of the two applied indexes, and higher has the greater index and the greater revision.
+		// lower is the smaller of the two members' applied indexes. higher holds the greater of their indexes and the greater
+		// of their revisions.
 		lower  proto.Index
 		higher position
-		// agreedAt is 0 unless the data is the same.
+		// agreedAt is the revision at which the data was found to be equal, or 0.
 		agreedAt proto.Revision
 	}
-	// called says that a member of another cluster has called from url. It may be dropped, since more calls follow.
+	// called reports that a member of another cluster, with the peer URL url, has tried to connect. A full mailbox may
+	// drop it, because that member keeps trying.
 	called struct{ url string }
-	// callerAnswered is the end of an askCaller. otherCluster is zero unless the caller's cluster is one.
+	// callerAnswered is the result of an askCaller effect. otherCluster is set only if the caller's cluster has a quorum
+	// and lists this member.
 	callerAnswered struct {
 		early bool
 		otherCluster
 	}
-	// awaited comes once, when the member has caught up. It is answered when the member may serve.
+	// awaited is sent once, by Client.Await, when the member has caught up. The actor replies when the member may serve.
 	awaited struct{ reply actors.Reply[struct{}] }
 	due     struct{ timer }
 )
@@ -77,7 +87,7 @@ type otherCluster struct {
 	url     string
 }
 
-// timer names a timer. Arming it again replaces it.
+// timer identifies one of the actor's timers. Arming a timer that is already armed replaces its deadline.
 type timer struct {
 	kind timerKind
 	peer proto.MemberID
@@ -86,53 +96,59 @@ type timer struct {
 type timerKind uint8
 
 const (
-	// retryTimer ends the pause before a peer is asked again.
+	// retryTimer ends the pause before the next comparison with a peer.
 	retryTimer timerKind = iota
-	// admitTimer ends the wait for an unchecked peer that runs, and serveTimer the wait before the member serves.
+	// admitTimer limits the wait for the first response of a peer that is known to run. serveTimer limits the wait for
+	// comparisons before the member serves.
 	admitTimer
 	serveTimer
-	// listenTimer ends a sole voter's wait for calls, and callersTimer the pause before it asks a caller again.
+	// listenTimer ends a sole voter's wait for connections from another cluster. callersTimer ends the pause before the
+	// same caller may be queried again.
 	listenTimer
 	callersTimer
-	// otherClusterTimer ends the report of a rival that no longer answers.
+	// otherClusterTimer stops the reporting of another cluster that lists this member, once that cluster has stopped
+	// responding.
 	otherClusterTimer
 )
 
 type effect interface{ isEffect() }
 
 type (
-	// ask starts a comparison.
+	// ask is the effect that starts a data comparison with a peer.
 	ask struct {
 		peer proto.Member
-		// run, level and agreedAt are those of the core's peer. contradicts is run if that is known to differ.
+		// run, level and agreedAt are copied from the core's record of the peer. contradicts equals run if the peer is known
+		// to have different data, and is "" otherwise.
 		run, contradicts string
 		level            proto.Index
 		agreedAt         proto.Revision
-		// unheard says that the peer is unchecked, and not known to run.
+		// unheard is true if the peer has the state unchecked, and so is not known to be running.
 		unheard bool
-		// users says that the users are compared too.
+		// users is true if users, roles and permissions must be compared too.
 		users bool
 	}
-	// askCaller asks a member of another cluster whether it lists this one.
+	// askCaller is the effect that queries a member of another cluster, to check whether that cluster lists this member.
 	askCaller struct {
 		url  string
 		self proto.Member
-		// early says that the member waits for the answer before it serves, and empty that it has also just been founded.
+		// early is true if this member waits for the result before it serves. empty is true if, in addition, this member has
+		// bootstrapped its cluster in this run.
 		early, empty bool
 	}
 	arm struct {
 		timer
 		after time.Duration
 	}
-	// publish replaces what raft and the peers are told. It lists the peers that are not admitted.
+	// publish replaces the results for each peer that Client reports to raft and to the peers.
 	publish struct{ peers map[proto.MemberID]peerResult }
-	// noteDifference logs that a peer is shut out.
+	// noteDifference logs that a peer has different data and is shut out of raft.
 	noteDifference struct{ peerResult }
-	// noteOtherCluster reports a rival, or with zero that it is gone.
+	// noteOtherCluster reports another cluster that lists this member, in the log and in a metric. Its zero value ends the
+	// report.
 	noteOtherCluster struct{ otherCluster }
 	// release lets the member serve.
 	release struct{}
-	// stop ends the member, whose data is not its cluster's.
+	// stop shuts the member down, because its data is not the data of its cluster.
 	stop struct{ cause error }
 )
 
@@ -145,10 +161,11 @@ func (noteOtherCluster) isEffect() {}
 func (release) isEffect()          {}
 func (stop) isEffect()             {}
 
-// peerResult is what is published about a peer. run and proof are empty unless it differs.
+// peerResult is the published result of the comparison with one peer. name, run and proof are set only if the peer has
+// different data.
 type peerResult struct {
 	dataStatus       proto.PeerDataStatus
 	name, run, proof string
-	// agreedRun is the run that has agreed, if any.
+	// agreedRun is the peer's run ID if its data was found to be the same, and "" otherwise.
 	agreedRun string
 }

@@ -9,22 +9,26 @@ import (
 	"troupe/storeactor"
 )
 
-// Two backups can have the same keys and other users. If m1 restores the one from before ann was deleted, she reads
-// there. So a member that has not served since its restore also compares users.
+// Two backups can have the same keys but different users. Suppose that the user ann was deleted, and only m1 is
+// restored from a backup from before that. ann can then still read through m1. So a member that has not served since
+// its restore also compares users with its peers.
 //
-// Users have no history, so only a difference at one and the same entry proves anything. Members under load are seldom
-// at the same entry. But each knows since which entry its users are unchanged, and those spans soon overlap.
+// Users have no revisions, so a difference proves something only if both members have it at the same raft index. Under
+// load, two members are seldom at the same index. So each member reports the span of indexes over which its users have
+// been unchanged. The spans of two members soon overlap, and the users are compared then.
 
-// usersSeen is a policy, and the first entry after which this run has seen it.
+// usersSeen holds a policy, which is the set of users, roles and permissions, and the first applied index at which this
+// process has seen that policy.
 type usersSeen struct {
 	policy *authactor.Policy
 	since  proto.Index
 }
 
-// userWatch notices when the users have changed. It is safe for concurrent use.
+// userWatch tracks since which applied index the users have been unchanged. It is safe for concurrent use.
 type userWatch struct{ seen atomic.Pointer[usersSeen] }
 
-// note takes a state. Each change of users makes a new policy, so one that was seen earlier has held all the time.
+// note records the policy in s, and returns it with the first index at which it was seen. Every change to the users
+// creates a new Policy object. So if the pointer is the same as before, the users have not changed in between.
 func (w *userWatch) note(s *storeactor.State) usersSeen {
 	policy, _ := s.Auth.(*authactor.Policy)
 	now := usersSeen{policy, s.Applied}
@@ -35,7 +39,8 @@ func (w *userWatch) note(s *storeactor.State) usersSeen {
 	return now
 }
 
-// span describes the users of a state. It is nil if that has no policy.
+// span returns the digest of the users in s, with the range of indexes over which they are known to be unchanged. It
+// returns nil if s has no policy.
 func (w *userWatch) span(s *storeactor.State) *peerapi.UserSpan {
 	seen := w.note(s)
 	if seen.policy == nil {
@@ -44,7 +49,7 @@ func (w *userWatch) span(s *storeactor.State) *peerapi.UserSpan {
 	return &peerapi.UserSpan{Digest: seen.policy.Digest(), First: seen.since, Last: s.Applied}
 }
 
-// sharedEntry returns an entry that lies in both spans, if there is one.
+// sharedEntry returns a raft index that lies in both spans, if they overlap.
 func sharedEntry(a, b *peerapi.UserSpan) (_ proto.Index, found bool) {
 	last := min(a.Last, b.Last)
 	return last, max(a.First, b.First) <= last
