@@ -19,8 +19,9 @@ type PortServedError struct{ Err error }
 func (e PortServedError) Error() string { return fmt.Sprint(e.Err) }
 func (e PortServedError) Unwrap() error { return e.Err }
 
-// explainInUse tells a client or peer port on which another server listens from one that is taken only for a moment.
-// The kernel reports both as EADDRINUSE. The second happens if it has picked the port for an outgoing connection.
+// explainInUse refines an EADDRINUSE error from binding a client or peer port, which has two possible causes. If
+// another server may be listening on the port, explainInUse returns a PortServedError. Otherwise the kernel has
+// probably given the port to an outgoing connection for a short time, and explainInUse adds that hint to the error.
 func explainInUse(err error) error {
 	failure, failed := errors.AsType[*net.OpError](err)
 	if !failed || !errors.Is(err, syscall.EADDRINUSE) {
@@ -33,7 +34,8 @@ func explainInUse(err error) error {
 	return PortServedError{err}
 }
 
-// mayHaveListener reports whether a listening socket overlaps the address. It is true if the sockets cannot be read.
+// mayHaveListener reports whether a listening socket in /proc/net conflicts with the address. It also returns true if
+// the list of sockets cannot be read.
 func mayHaveListener(address *net.TCPAddr) bool {
 	proc, err := procfs.NewDefaultFS()
 	if err != nil {

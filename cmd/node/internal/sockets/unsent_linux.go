@@ -7,12 +7,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// unsentBytesMax is how much a client's socket queues beyond what is on its way. The kernel would take megabytes for
-// each client that does not read, and cgroup v2 charges those to the container, unseen by the gateway's pool. Bytes in
-// flight do not count, so a long fast link stays full.
+// unsentBytesMax limits the data that the kernel queues on a client's socket without having sent it yet. By default,
+// the kernel buffers megabytes for each client that does not read. cgroup v2 charges those buffers to the container,
+// but the gateway's memory pool does not count them. Bytes in flight do not count toward the limit, so it does not slow
+// down a fast link with a long round trip.
 const unsentBytesMax = 128 << 10
 
-// limitUnsent returns options under which the accepted sockets leave unsent bytes with their writers.
+// limitUnsent returns options with which each accepted socket queues at most unsentBytesMax unsent bytes. Further data
+// stays with the writer.
 func limitUnsent(options net.ListenConfig) net.ListenConfig {
 	others := options.Control
 	options.Control = func(network, address string, conn syscall.RawConn) error {
@@ -20,9 +22,10 @@ func limitUnsent(options net.ListenConfig) net.ListenConfig {
 			return err
 		}
 		return conn.Control(func(fd uintptr) {
-			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsentBytesMax) // sandboxes may lack it
+			// The error is ignored, because a sandbox may not support this option.
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsentBytesMax)
 		})
 	}
-	options.SetMultipathTCP(false) // such a listener does not pass the option on
+	options.SetMultipathTCP(false) // a Multipath TCP listener does not pass the option on to accepted sockets
 	return options
 }
