@@ -14,24 +14,28 @@ import (
 	"troupe/proto"
 )
 
-// With --initial-cluster-state=new, a member without a WAL founds the cluster of its flags. So does one that has lost
-// its volume. The peers and the archive may know better, so they are asked before anything is written.
+// With --initial-cluster-state=new, a member without a WAL bootstraps the cluster that its flags describe. A member
+// that has lost its volume looks the same, and would bootstrap again. The peers or the continuous backup may show that
+// the cluster already exists, so the member checks both before it writes anything.
 
-// untouchedError ends the opening of the files before anything in them has changed, because of the facts of the look.
+// untouchedError aborts the opening of the files before anything in them has changed. It means that the facts of this
+// start attempt do not allow the member to go on.
 type untouchedError struct{ error }
 
 func (e untouchedError) Unwrap() error { return e.error }
 
-// bootstrapFacts is what earlier looks have learnt against a founding.
+// bootstrapFacts holds the reasons against a bootstrap that earlier start attempts of this process have found.
 type bootstrapFacts struct {
-	// listed is the last objection of an earlier cluster.
+	// listed is the last error which reported that an earlier cluster still lists this member, or nil.
 	listed error
-	// backedUp is the archive's objection, if it had one when it could last be read.
+	// backedUp is the error which reported that the continuous backup already holds this cluster. It is nil if the last
+	// successful check of the backup found no such conflict.
 	backedUp error
 }
 
-// checkBootstrap gathers the facts about a founding, and fails unless their row allows it. empty is false for a
-// restored database, which the archive has nothing against.
+// checkBootstrap checks the continuous backup and the peers before the member bootstraps a cluster. It returns an error
+// unless the decision table allows the bootstrap. empty is false if the member has a restored database, and the backup
+// is not checked then.
 func (o *Opener) checkBootstrap(ctx context.Context, l *attempt, plan bootstrap.Plan, empty bool) error {
 	l.Files = FilesUntouched
 	l.Backup = BackupAgrees
@@ -40,7 +44,8 @@ func (o *Opener) checkBootstrap(ctx context.Context, l *attempt, plan bootstrap.
 	}
 	if l.Backup != BackupNotAsked {
 		i := firstStart(plan)
-		i.Version = !empty // for oldEtcd
+		// An attempt queries the peers only once, so also request the versions that oldEtcd may need later.
+		i.Version = !empty
 		if err := o.inquire(ctx, l, i); err != nil {
 			return err
 		}
@@ -57,7 +62,8 @@ func (o *Opener) checkBootstrap(ctx context.Context, l *attempt, plan bootstrap.
 	}
 }
 
-// firstStart is about a founder that a peer lists already, at the same URLs.
+// firstStart returns the query that a member sends to its peers before it bootstraps. The query detects a peer whose
+// cluster already lists this member or its peer URLs.
 func firstStart(plan bootstrap.Plan) inquiry {
 	q := peers.Question{URLs: peerURLs(plan.Members, plan.Member), Timeout: startingTimeout}
 	self := plan.Members[slices.IndexFunc(plan.Members, func(m proto.Member) bool { return m.ID == plan.Member })]
@@ -69,7 +75,9 @@ func firstStart(plan bootstrap.Plan) inquiry {
 					return fact, refusal
 				}
 			}
-			if a.Cluster == plan.Cluster && a.Lists(hasStarted) { // a member that was just restored knows of none
+			// The cluster has been bootstrapped if one of its members has started. A peer that was just restored lists no
+			// started member.
+			if a.Cluster == plan.Cluster && a.Lists(hasStarted) {
 				fact = PeersHaveBootstrapped
 			}
 		}
@@ -77,7 +85,8 @@ func firstStart(plan bootstrap.Plan) inquiry {
 	}}
 }
 
-// listedAs judges a member that the cluster `in` lists, for a founder of the cluster `planned`.
+// listedAs checks whether m, an entry in a peer's member list, conflicts with a bootstrap of the cluster `planned` by
+// the member self. `in` is the ID of the peer's cluster. For a conflict, listedAs returns its kind and an error.
 func listedAs(m proto.Member, in proto.ClusterID, self proto.Member, planned proto.ClusterID) (Peers, error) {
 	sameURLs := slices.Equal(slices.Sorted(slices.Values(m.PeerURLs)), self.PeerURLs)
 	replacement := sameURLs && m.ID != self.ID
@@ -86,20 +95,27 @@ func listedAs(m proto.Member, in proto.ClusterID, self proto.Member, planned pro
 		return PeersKnowInitialMember, fatal.Mark(bootstrap.DataLost(m.ID, self.Name, self.PeerURLs))
 	case hasStarted(m) && replacement && in == planned:
 		return PeersKnowInitialMember, bootstrap.DataLost(m.ID, self.Name, self.PeerURLs)
-	case hasStarted(m) && sameURLs && m.Name == self.Name: // the token has changed, or a restore has changed the IDs
+	// The IDs differ, because --initial-cluster-token has changed or a restore has assigned new IDs.
+	case hasStarted(m) && sameURLs && m.Name == self.Name:
 		return PeersOfEarlierCluster, fmt.Errorf("cluster %s has listed it as a member that has run. To found a new "+
 			"cluster, stop that one's members and start them empty: this one then follows, or else restart it. If it belongs "+
 			"to that cluster, stop it first, because %w", in, bootstrap.DataLost(m.ID, self.Name, self.PeerURLs))
-	case !hasStarted(m) && replacement && (in == planned || m.Name == ""): // founders have names
+	// An entry without a name comes from `member add`, because initial members always have names.
+	case !hasStarted(m) && replacement && (in == planned || m.Name == ""):
 		return PeersHaveAdded, fmt.Errorf("member %s was added to the running cluster %s: start it with "+
 			"--initial-cluster-state=existing", m.ID, in)
 	}
 	return PeersDoNotObject, nil
 }
 
-// rememberEarlierCluster keeps a member waiting until a peer has begun the new cluster. Silence is not enough. Suppose
-// that m1 and m2 of a restored cluster lose their volumes, and m3 reboots: they would found an empty cluster. When a
-// script goes host by host instead, the last host meets no old member, and begins.
+// rememberEarlierCluster keeps the member from bootstrapping after an earlier cluster was seen to list it. The member
+// waits until a peer responds as a member of the new cluster, planned.
+//
+// It is not enough that the earlier cluster stops responding. Suppose that m1 and m2 of a restored cluster lose their
+// volumes, and then m3, which has the data, reboots. While m3 is down, m1 and m2 would bootstrap an empty cluster.
+//
+// A script that deliberately recreates the cluster host by host still works. The last host sees no old member and
+// bootstraps, and the waiting members follow.
 func (o *Opener) rememberEarlierCluster(l *attempt, planned proto.ClusterID) {
 	switch f := &o.bootstrapFacts; {
 	case l.Peers == PeersOfEarlierCluster:
@@ -123,7 +139,8 @@ func (o *Opener) warnOfOtherClusters(responses []peers.Response, planned proto.C
 	}
 }
 
-// gatherOwnBackup is gatherBackup for a member that would found a cluster.
+// gatherOwnBackup sets the facts l.Backup and l.Earlier for a member that is about to bootstrap the cluster planned.
+// They show whether the continuous backup already holds that cluster. gatherBackup does the same for existing files.
 func (o *Opener) gatherOwnBackup(l *attempt, planned proto.ClusterID) {
 	o.planned.Store(&planned)
 	if !l.learnt.BackupAsked {

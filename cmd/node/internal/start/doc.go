@@ -1,12 +1,14 @@
-// Package start decides what a member does with its files: serve, wait, withhold, repair, found a cluster or refuse.
+// Package start decides what a starting member does with its data directory. The member may serve the files, wait and
+// try again, keep running without serving them, repair itself, bootstrap a cluster, or exit with an error.
 //
-// A file is sound, damaged or unknown. Unknown never leads to a write, a repair or a passed check. It leads to another
-// look.
+// A file is intact, corrupt, or in an unknown condition, for example because a read has failed. An unknown condition
+// never leads to a write or a repair, and never counts as a passed check. It leads to another start attempt.
 //
-// A look has three steps. The Opener gathers the Facts, Decide finds their row in a table, and the Opener carries out
-// what the row says. The member actor runs each look as a job, and decides when the next one is due.
+// A start attempt has three steps. The Opener gathers the Facts, Decide finds the matching row in a decision table, and
+// the Opener carries out the row's action. The member actor runs each attempt as a job, and decides when the next
+// attempt is due.
 //
-// The facts come from the flags, the files, the archive and the peers. A look asks the peers at most once, and only
-// where peers.go or bootstrap.go has a rule for its files. A founding is decided in the middle of opening the files,
-// before the first of them is written, and the look then goes on with the new ones.
+// The facts come from the flags, the files, the continuous backup and the peers. An attempt queries the peers at most
+// once, and only if a rule in peers.go or bootstrap.go applies to its files. The decision to bootstrap is made while
+// the files are being opened, before the first of them is written. The same attempt then continues with the new files.
 package start

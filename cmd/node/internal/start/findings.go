@@ -20,8 +20,9 @@ import (
 	"troupe/storeactor"
 )
 
-// Findings counts and stores what a member's checks find. It is the only writer of member/findings: during the start
-// for the job that looks at the files, and afterwards for the job that stores a reported finding.
+// Findings counts and stores findings, which are records of the faults that checks have detected in the member's files.
+// It is the only writer of the file member/findings. During the start, the job that runs a start attempt calls it.
+// Afterwards, the member actor's job that stores a reported finding calls it.
 type Findings struct {
 	dir     repair.Dir
 	now     func() time.Time
@@ -30,16 +31,18 @@ type Findings struct {
 	last    *prometheus.GaugeVec
 	kept    prometheus.Gauge
 
-	// noted is the finding of the last look, and postponed those that count only if the files are served.
+	// noted is the finding that noteStart has handled last. postponed holds the harmless findings, which are counted and
+	// stored only if the member goes on to serve these files.
 	noted     proto.Finding
 	postponed findings.List
-	// outdated are the stored findings that the last look has found to be about other files.
+	// outdated holds the stored findings that, according to the last start attempt, refer to other files than the present
+	// ones.
 	outdated []walmatch.Outdated
-	// loaded has the kinds that last shows already.
+	// loaded is the set of the kinds of finding for which the gauge f.last has been set.
 	loaded sync.Map
 }
 
-// NewFindings registers the metrics.
+// NewFindings returns a Findings, and registers its metrics.
 func NewFindings(dir repair.Dir, now func() time.Time, log zerolog.Logger, metrics prometheus.Registerer) (
 	*Findings, error) {
 	f := &Findings{dir: dir, now: now, log: log,
@@ -57,7 +60,8 @@ func NewFindings(dir repair.Dir, now func() time.Time, log zerolog.Logger, metri
 	return f, errors.Join(metrics.Register(f.counted), metrics.Register(f.last), metrics.Register(f.kept))
 }
 
-// CountKept sets the gauge of the files that repairs have set aside. It returns false if there are known to be none.
+// CountKept sets the gauge of the repairs whose corrupt files are still kept. It reports whether such files may exist,
+// which includes the case that an I/O error has prevented the check.
 func (f *Findings) CountKept() bool {
 	kept, err := f.dir.Kept()
 	if err == nil {
@@ -66,14 +70,15 @@ func (f *Findings) CountKept() bool {
 	return len(kept.Repairs) > 0 || proto.IsIOFailure(err)
 }
 
-// Count is member.Config.Count.
+// Count updates the metrics for a new finding. It is used as member.Config.Count.
 func (f *Findings) Count(finding proto.Finding) {
 	f.counted.WithLabelValues(string(finding.Kind)).Inc()
 	f.loaded.Store(finding.Kind, true)
 	f.last.WithLabelValues(string(finding.Kind)).Set(float64(f.now().Unix()))
 }
 
-// Keep is member.Config.Keep. The evidence of RolledBack is the member's ID.
+// Keep stores a finding durably. It is used as member.Config.Keep. For a finding of the kind RolledBack, whose Evidence
+// is the member's ID, it also marks the WAL if repairs are enabled.
 func (f *Findings) Keep(finding proto.Finding) error {
 	if finding.Kind == proto.RolledBack && repair.Enabled(f.dir.Config) {
 		id, err := strconv.ParseUint(finding.Evidence, 16, 64)
@@ -84,7 +89,7 @@ func (f *Findings) Keep(finding proto.Finding) error {
 			return err
 		}
 	}
-	owner, _ := f.files().Owner() // a finding without one is better than none
+	owner, _ := f.files().Owner() // if the owner cannot be read, store the finding without an owner
 	return f.update(func(list findings.List) findings.List { return list.WithOwned(finding, owner, f.now()) })
 }
 
@@ -100,8 +105,8 @@ func (f *Findings) dropDatabaseDamage() error {
 	return f.update(func(list findings.List) findings.List { return list.Without(proto.DatabaseDamaged) })
 }
 
-// load returns the stored findings about the present files, and shows them in the metrics. The others stay stored until
-// these files are served, because a wrong volume may be mounted.
+// load returns the stored findings that refer to the present files, and shows them in the metrics. Findings about other
+// files stay stored until the member serves the present files, because the wrong volume may be mounted for now.
 func (f *Findings) load() (list findings.List, err error) {
 	list, f.outdated, err = f.files().Findings()
 	for _, stored := range list {
@@ -112,13 +117,15 @@ func (f *Findings) load() (list findings.List, err error) {
 	return list, err
 }
 
-// isOutdated reports whether the stored finding of a kind is about other files.
+// isOutdated reports whether the stored finding of the given kind refers to other files than the present ones.
 func (f *Findings) isOutdated(kind proto.FindingKind) bool {
 	return slices.ContainsFunc(f.outdated, func(o walmatch.Outdated) bool { return o.Kind == kind })
 }
 
-// noteStart takes the finding of a look, which may be zero, or the same as that of the last. It stores only one with
-// evidence: the next start would make any other again, and a disk that cannot be read is not written to.
+// noteStart counts the finding of a start attempt. It ignores a zero finding, and a repetition of the previous finding.
+//
+// It stores the finding only if that has Evidence. The next start would detect any other fault again by itself, and the
+// member should not write to a disk that it cannot read.
 func (f *Findings) noteStart(finding proto.Finding) {
 	if finding.Kind == "" || finding == f.noted {
 		return
@@ -133,12 +140,14 @@ func (f *Findings) noteStart(finding proto.Finding) {
 	f.noted = finding
 }
 
-// postpone takes a finding that does not keep the files from being served.
+// postpone remembers a finding that does not prevent the member from serving its files. settle counts and stores the
+// finding later.
 func (f *Findings) postpone(finding proto.Finding) { f.postponed = f.postponed.With(finding, f.now()) }
 
-// settle runs when the files of owner are about to be served. It drops the findings that are about other files or that
-// the checks have just ruled out, stores the postponed ones, and reserves the space for later ones. A member that
-// cannot do that serves all the same.
+// settle updates member/findings just before the member serves its files, which belong to owner. It deletes the
+// findings that refer to other files, and those that the start's checks have just ruled out. It stores the postponed
+// findings, and reserves disk space for later ones. A failure is only logged, and does not keep the member from
+// serving.
 func (f *Findings) settle(owner findings.Owner, backupAgrees bool) {
 	for _, o := range f.outdated {
 		f.log.Info().Str("kind", string(o.Kind)).Time("found-at", o.At).Str("because", o.Because).
@@ -154,7 +163,7 @@ func (f *Findings) settle(owner findings.Owner, backupAgrees bool) {
 		list = slices.DeleteFunc(list, func(s findings.Stored) bool { return f.isOutdated(s.Kind) || s.Owner.Differs(owner) })
 		for i := range list {
 			if list[i].Kind == proto.RolledBack {
-				list[i].Evidence = "" // its mark is gone, so it only tells what has happened
+				list[i].Evidence = "" // the WAL's marker file is gone, so the finding remains only as a record
 			}
 		}
 		if backupAgrees {
@@ -171,10 +180,12 @@ func (f *Findings) settle(owner findings.Owner, backupAgrees bool) {
 	}
 }
 
-// findingOf describes files that are not sound. It returns zero if nothing is wrong with them.
+// findingOf returns the finding that describes the error err from opening the files. It returns the zero value if there
+// is no new fault to record.
 func findingOf(condition Files, err error) proto.Finding {
 	if condition == FilesOfOtherTimeline {
-		return proto.Finding{} // it is stored, and its time tells which files it is about
+		// This finding is already stored. It must keep its original time, which identifies the files that it refers to.
+		return proto.Finding{}
 	}
 	if finding, found := proto.FindingOf(err); found {
 		return finding
