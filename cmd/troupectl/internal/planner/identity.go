@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// ownership is whose files a host has.
+// ownership classifies a host by the member that its settings, certificate and data belong to.
 type ownership uint8
 
 const (
-	unseen  ownership = iota // the host does not answer
-	bare                     // no settings and no data
-	ours                     // a member of this cluster
-	retired                  // a member whose certificate the directory has revoked
-	foreign                  // anything else
+	unseen  ownership = iota // the host is not reachable over ssh
+	bare                     // the host has no troupe settings and no troupe data
+	ours                     // the host has a member of this cluster
+	retired                  // the host has a member whose certificate the cluster directory has revoked
+	foreign                  // the host has any other files, such as those of another cluster
 )
 
 func (w World) ownership(h Host) ownership {
@@ -54,11 +54,12 @@ func (w World) foreignOr(otherwise ownership) ownership {
 	return otherwise
 }
 
-// own reports whether the host has the files of the directory's member.
+// own reports whether the cluster directory has a member at this host's address, and the host has that member's files.
 func (w World) own(h Host) bool { return h.wanted() && w.ownership(h) == ours }
 
-// Undelivered returns the revocations that no host has yet. Only their members can still be in the cluster, because a
-// revocation is delivered after its member's removal.
+// Undelivered returns the revoked certificates that are not yet in the peer.crl of any host. apply delivers a
+// revocation only after it has removed the member, so only the members with these certificates can still be in the
+// cluster.
 func (w World) Undelivered() []Revoked {
 	return slices.DeleteFunc(slices.Clone(w.Directory.Revoked), w.delivered)
 }
@@ -68,7 +69,9 @@ func (w World) delivered(r Revoked) bool {
 		w.some(func(h Host) bool { return slices.Contains(h.Files["peer.crl"].Serials, r.Serial) })
 }
 
-// mayHold reports whether a listed member may have the revoked certificate, as far as its name tells.
+// mayHold reports whether h is in the cluster's member list and may be the holder of the revoked certificate r. It
+// matches by name, or by address for a member that has no name yet. A host that has this cluster's token and an
+// unrevoked certificate is ruled out.
 func (w World) mayHold(h Host, r Revoked) bool {
 	named := h.Entry.Name == r.Name || h.Entry.Name == "" && slices.Contains(r.Addresses, h.Address)
 	if !h.listed() || !named {
@@ -78,28 +81,30 @@ func (w World) mayHold(h Host, r Revoked) bool {
 	return ownership == retired || ownership != ours && !w.hasToken(h)
 }
 
-// leaving reports whether the listed member is revoked.
+// leaving reports whether h is in the cluster's member list and has been revoked, so that it must be removed.
 //
-// Its name does not tell. After `cert revoke m2` and `cert member m2=HOST`, the list has m2 both before and after the
-// replacement. So the host's certificate decides. If the host is lost or blank, m2 is the old one as long as no host
-// has the revocation.
+// The name alone cannot decide this. After `cert revoke m2` and `cert member m2=HOST`, the member list contains an m2
+// both before and after the replacement. So the certificate on the host decides. If the host is unreachable or empty,
+// the listed m2 counts as the revoked member for as long as no host has received the revocation.
 func (w World) leaving(h Host) bool {
 	return h.listed() && (w.ownership(h) == retired ||
 		slices.ContainsFunc(w.Directory.Revoked, func(r Revoked) bool { return w.mayHold(h, r) && !w.delivered(r) }))
 }
 
-// hasEntry reports whether the cluster lists the directory's member.
+// hasEntry reports whether the cluster's member list contains the member that the cluster directory wants on this host.
+// The entry of a revoked predecessor does not count.
 func (w World) hasEntry(h Host) bool {
 	return h.wanted() && h.Entry.PeerURL == h.Want.PeerURL && (h.Entry.Name == "" || h.Entry.Name == h.Want.Name) &&
 		!w.leaving(h)
 }
 
-// withheld returns the revocations that would cut off a member that is, or may be, still listed.
+// withheld returns the serial numbers of the revoked certificates that must not be delivered in peer.crl yet.
+// Delivering them would cut off a member that is, or may be, still in the cluster's member list.
 func (w World) withheld() (serials []string) {
 	if !w.on(guardWithhold) {
 		return nil
 	}
-	// The list may be that of a member that was restored as a cluster of its own.
+	// The member list cannot always be trusted: it may come from one member that was restored as a separate cluster.
 	doubtful := !w.Cluster.Quorum || w.Cluster.Split != "" ||
 		w.some(func(h Host) bool { return w.own(h) && h.Data && !h.listed() })
 	for _, r := range w.Undelivered() {
@@ -113,14 +118,16 @@ func (w World) withheld() (serials []string) {
 	return serials
 }
 
-// awaitsRevocation reports whether a new member could not be told from its predecessor, were it to join now.
+// awaitsRevocation reports whether the new member h must wait before it joins, because the revocation of a predecessor
+// with the same name or address is still withheld. If h joined now, the planner could not tell the two apart.
 func (w World) awaitsRevocation(h Host) bool {
 	return slices.ContainsFunc(w.Undelivered(), func(r Revoked) bool {
 		return (r.Name == h.Want.Name || slices.Contains(r.Addresses, h.Address)) && slices.Contains(w.withheld(), r.Serial)
 	})
 }
 
-// stale returns those of the files that the host lacks. Revocation lists come without the withheld entries.
+// stale returns the entries of files that are missing from the host or differ there. In a returned revocation list, the
+// withheld serial numbers are left out, unless the host already has them.
 func stale(h Host, files map[string]File, withheld []string) map[string]File {
 	lacking := map[string]File{}
 	for name, file := range files {
@@ -138,7 +145,8 @@ func stale(h Host, files map[string]File, withheld []string) map[string]File {
 	return lacking
 }
 
-// unknown returns the host's files that differ from these, and that the directory may not replace.
+// unknown returns the names of the files on the host that differ from their entry in files, and that apply must not
+// overwrite because they do not come from this cluster directory.
 func (w World) unknown(h Host, files map[string]File) (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		if has, exists := h.Files[name]; exists && !files[name].same(has) && !w.replaceable(h, has, files[name]) {
@@ -161,7 +169,8 @@ func (w World) replaceable(h Host, has, next File) bool {
 		!slices.ContainsFunc(slices.Concat(has.Serials, has.Hashes), func(s string) bool { return !w.Directory.Issued[s] })
 }
 
-// edited reports whether a troupe.yaml has settings that the directory neither wants nor has written to that place.
+// edited reports whether someone else has changed the troupe.yaml c. That is so if its settings differ from want, and
+// the record does not show that the cluster directory wrote them to place (a key of Record.Known).
 func (w World) edited(c Config, want Settings, place string) bool {
 	return c.exists() && !maps.Equal(c.Settings, want) && w.on(guardEdits) &&
 		(c.Broken != "" || !slices.Contains(w.Directory.Record.Known[place], c.Settings.Digest()))

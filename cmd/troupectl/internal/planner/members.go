@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// remove takes one revoked member out. One that is down goes first. One that serves stays until the new members have
-// joined, unless one of them needs its name or its host.
+// remove returns the next step that takes a revoked member out of the cluster. Revoked members that are down go first.
+// A revoked member that still serves stays until the new members have joined, unless a new member needs its name or its
+// host.
 func (p *pass) remove() []Step {
 	if !p.Cluster.Quorum {
 		return nil
@@ -28,7 +29,8 @@ func (p *pass) remove() []Step {
 	return nil
 }
 
-// due reports whether it is the turn of a revoked member that serves.
+// due reports whether h, a revoked member that still serves, should be removed now. That is so once all new members are
+// voters. It is also so if no new member can join first, and h blocks a new member that is otherwise ready to join.
 func (p *pass) due(h Host) bool {
 	pending := p.where(func(o Host) bool { return o.wanted() && (!p.hasEntry(o) || o.Entry.Learner) })
 	if len(pending) == 0 {
@@ -42,7 +44,8 @@ func (p *pass) due(h Host) bool {
 	})
 }
 
-// inTheWay reports whether a revoked member has a new one's name or host, or may have a certificate for that host.
+// inTheWay reports whether the revoked member old keeps the new member next from joining. That is so if both have the
+// same name or host, or if old may hold a certificate that is valid for next's address.
 func (p *pass) inTheWay(old, next Host) bool {
 	return next.Address == old.Address || next.Want.Name == old.Entry.Name ||
 		slices.ContainsFunc(p.Undelivered(), func(r Revoked) bool {
@@ -50,8 +53,11 @@ func (p *pass) inTheWay(old, next Host) bool {
 		})
 }
 
-// removal stops a member before it is removed, because it then finishes its clients' writes, which a removal fails.
-// One of two must vote for its own removal, and so stops afterwards.
+// removal returns the next step in the removal of h. Normally h is stopped first, because a stopping member finishes
+// its clients' writes, whereas a removal makes those writes fail.
+//
+// If h is one of only two voters, the quorum needs h to vote for its own removal. In that case h is removed first and
+// stopped afterwards.
 func (p *pass) removal(h Host) []Step {
 	stop := Step{Kind: Stop, Address: h.Address, Name: entryName(h)}
 	remove := Step{Kind: Remove, Address: h.Address, Name: entryName(h)}
@@ -66,7 +72,8 @@ func (p *pass) removal(h Host) []Step {
 	case len(others) == 0:
 		p.note(fmt.Sprintf("%s is revoked, but it is the only voter; add a member with another name and host first",
 			stop.Name))
-	case p.othersReady(h, "the removal of "+stop.Name): // so there is one other
+	// If all other voters are ready and still no quorum without h, there is exactly one other voter.
+	case p.othersReady(h, "the removal of "+stop.Name):
 		remove.Transferee = others[0].Address
 		remove.Stops = reachable
 		return []Step{remove}
@@ -74,12 +81,14 @@ func (p *pass) removal(h Host) []Step {
 	return nil
 }
 
-// free reports whether a member is not listed, and no other has its host or its name.
+// free reports whether the member that the cluster directory wants on h can be added: no entry in the cluster's member
+// list has its address or its name.
 func (p *pass) free(h Host) bool {
 	return h.wanted() && !h.listed() && !p.some(func(o Host) bool { return o.Entry.Name == h.Want.Name })
 }
 
-// join brings in one member at a time, beginning with one that the cluster already waits for.
+// join returns the next step that brings a new member into the cluster, one member at a time. A member that has already
+// been added to the member list, but has not started, goes first.
 func (p *pass) join() []Step {
 	if !p.Cluster.Quorum {
 		return nil
@@ -107,7 +116,8 @@ func (p *pass) join() []Step {
 func (p *pass) mayJoin(h Host) bool {
 	sameProgram := p.some(func(o Host) bool { return o.votes() && o.Version == h.Version })
 	switch {
-	// Somebody has removed it, or the members that answer have become a cluster of their own.
+	// The member has run, but is not in the member list. Either someone has removed it, or the reachable members have
+	// become a separate cluster.
 	case p.own(h) && (h.Data || h.running()) && p.on(guardUnlistedData), h.Ready:
 		p.note(fmt.Sprintf(`%s has run on %s, but the cluster does not list it. If its data is no longer needed, stop it, `+
 			`and run "troupectl cert revoke %s". Then "troupectl cert member NAME=HOST" brings it back`,
@@ -121,7 +131,9 @@ func (p *pass) mayJoin(h Host) bool {
 	return false
 }
 
-// equipping returns the next step that a joining member's host needs. Its start demands the cluster's list of members.
+// equipping returns the next step that prepares the host of a joining member, or nil if the host is prepared. A joining
+// member starts only if its initial-cluster matches the cluster's member list, so initial-cluster is built from that
+// list.
 func (p *pass) equipping(h Host) []Step {
 	var entries []string
 	for _, o := range p.Hosts {

@@ -7,11 +7,14 @@ import (
 	"strings"
 )
 
-// A cluster from `init --from-etcd` moves to troupe by a rename of each member's data, and back by the opposite rename.
-// The place of the data says which program has the member, so a run needs no other record of how far a move has got.
-// While any member has etcd, the planner takes no steps but those of the move, deliveries, starts and removals.
+// This file plans the move of a cluster from etcd to troupe, for a cluster directory made by `init --from-etcd`. A
+// member moves to troupe by a rename of its data, and back to etcd by the opposite rename. The location of the data
+// shows which program runs the member, so apply needs no other record of a move's progress.
+//
+// While any member still runs etcd, the planner only moves members, delivers files, starts members and removes members.
 
-// Origin describes the etcd cluster that init has read. It is empty in any other directory.
+// Origin describes the etcd cluster that `init --from-etcd` has read. It is the zero value for a cluster directory that
+// was not made from etcd.
 type Origin struct {
 	// Release is etcd's major and minor version, such as 3.5.
 	Release string
@@ -19,17 +22,21 @@ type Origin struct {
 	Members int
 }
 
-// NeedsOutage reports whether that etcd can neither share a cluster with troupe, nor open troupe's files.
+// NeedsOutage reports whether the move must stop the whole cluster. That is so for etcd 3.4, which can neither run in
+// one cluster with troupe, nor open troupe's files.
 func (o Origin) NeedsOutage() bool { return o.Release == "3.4" }
 
-// NeedsDowngrade reports whether the cluster version rises beyond that etcd once the last member has moved. troupe
-// keeps a version of 3.5 by itself.
+// NeedsDowngrade reports whether a return to etcd must first downgrade the cluster version. That is so for etcd 3.6,
+// because the cluster version rises above 3.6 once the last member has moved to troupe. A cluster from etcd 3.5 needs
+// no downgrade, because troupe does not raise a cluster version of 3.5 by itself.
 func (o Origin) NeedsDowngrade() bool { return o.Release == "3.6" }
 
-// ranEtcd is false for a member that has joined since init, also at the address of one that ran etcd.
+// ranEtcd reports whether the member was part of the etcd cluster that init has read. It is false for a member that has
+// joined later, even at the address of a former etcd member.
 func (h Host) ranEtcd() bool { return h.Want.EtcdID != 0 }
 
-// hasOtherID reports whether the cluster's list or the member's data shows another ID than init has read.
+// hasOtherID reports whether the member ID in the cluster's member list, or in the member's data, differs from the ID
+// that `init --from-etcd` has read.
 func (h Host) hasOtherID() bool {
 	differs := func(id uint64) bool { return id != 0 && id != h.Want.EtcdID }
 	return differs(h.Entry.ID) || differs(h.Timeline.Member)
@@ -37,15 +44,16 @@ func (h Host) hasOtherID() bool {
 
 func (h Host) onEtcd() bool { return h.Etcd }
 
-// unmoved reports whether the member has yet to reach troupe.
+// unmoved reports whether the member ran etcd, and either still belongs to etcd or is in the middle of a move.
 func (h Host) unmoved() bool { return h.ranEtcd() && (h.Etcd || h.Moving) }
 
-// onTroupe reports whether troupe has the data of a member that ran etcd.
+// onTroupe reports whether the member once ran etcd, and its host shows that the data no longer belongs to etcd.
 func (h Host) onTroupe() bool { return h.ranEtcd() && h.reachable() && !h.Etcd }
 
 func (w World) moving() bool { return w.Flags.ToEtcd || w.some(Host.unmoved) }
 
-// checkEtcd refuses what apply cannot do with the data that etcd has on a host.
+// checkEtcd records a problem if etcd holds data on h that apply cannot handle: the data belongs to a revoked member, a
+// restore was requested, or the member ID is not the expected one.
 func (p *pass) checkEtcd(h Host) {
 	switch {
 	case !h.Etcd:
@@ -65,7 +73,8 @@ func (p *pass) checkEtcd(h Host) {
 	}
 }
 
-// checkWayBack allows no step at all if etcd would come back with files that no longer describe the cluster.
+// checkWayBack checks whether the cluster can return to etcd, if the flags ask for that. etcd would restart with its
+// old settings files. If those no longer describe the cluster, or etcd could not run, checkWayBack forbids all steps.
 func (p *pass) checkWayBack() {
 	if !p.Flags.ToEtcd || !p.on(guardWayBack) || !p.some(func(h Host) bool { return h.wanted() && !h.Etcd }) {
 		return
@@ -104,12 +113,13 @@ func (p *pass) checkWayBack() {
 	}
 }
 
-// move returns the next steps in the direction of the flags.
+// move returns the next steps of the move to troupe, or of the move back to etcd if Flags.ToEtcd is set.
 func (p *pass) move() []Step {
 	if p.Flags.ToEtcd {
 		return p.moveBack()
 	}
-	// A member that an interrupted run has stopped must not wait for anything but its own host.
+	// First finish the move of any member that an interrupted run has left stopped. Such a member is down, so it must
+	// depend only on the state of its own host, and not on the cluster-wide checks below.
 	begun := func(h Host) bool { return h.unmoved() && h.Moving && (!h.Etcd || h.stopped()) && h.fit() }
 	if !p.Directory.Etcd.NeedsOutage() || p.some(Host.onTroupe) {
 		if steps := first(p.equippingMove(begun), p.finishing(begun)); len(steps) > 0 {
@@ -134,13 +144,14 @@ func (p *pass) move() []Step {
 	return p.rolling(Move, p.where(func(h Host) bool { return h.Etcd && h.running() }))
 }
 
-// finishing moves members whose etcd is stopped. They move at the same time, because each may need the others for a
-// quorum.
+// finishing returns a Move step for each host that passes test, which selects members whose etcd is already stopped.
+// These members move at the same time, because each may need the others to reach a quorum.
 func (p *pass) finishing(test func(Host) bool) []Step {
 	return p.each(func(h Host) bool { return test(h) && h.Data && p.own(h) && h.Version != "" }, Move.on)
 }
 
-// equippingMove installs the package and delivers the files. Neither disturbs etcd.
+// equippingMove returns the steps that install troupe's package and deliver its files on the hosts that pass test.
+// Neither step disturbs a running etcd.
 func (p *pass) equippingMove(test func(Host) bool) []Step {
 	due := func(h Host) bool { return test(h) && (h.Etcd || h.Unit != Active) }
 	initial := BootstrapSettings{Members: p.members()}
@@ -150,9 +161,11 @@ func (p *pass) equippingMove(test func(Host) bool) []Step {
 			func(h Host) Step { return p.preparing(h, initial, p.withheld()) }))
 }
 
-// mayMove reports whether the move can finish as far as the facts show, and otherwise says why not.
+// mayMove reports whether, as far as the facts show, the move to troupe can run to its end. It notes the problems that
+// block the move.
 func (p *pass) mayMove() bool {
-	// Once the outage has begun, the members are not ready, and only the end of the move helps.
+	// A move from etcd 3.4 stops all members. Once that outage has begun, no member is ready, and only finishing the move
+	// brings the cluster back. So neither a quorum nor readiness is required then.
 	halting := p.Directory.Etcd.NeedsOutage() && p.some(func(h Host) bool { return h.Moving })
 	may := p.Cluster.Quorum || halting
 	for _, h := range p.where(Host.ranEtcd) {
@@ -180,7 +193,8 @@ func (p *pass) mayMove() bool {
 	return may && (halting || p.count(ready) == len(p.Hosts) || !p.on(guardMoveQuorum))
 }
 
-// rolling takes a step that stops one member. One whose step was interrupted goes first, and the leader goes last.
+// rolling returns a step of the given kind, which stops a member, for one of hosts. A member whose step was interrupted
+// goes first, and the leader goes last. It returns nil unless all other voters are ready.
 func (p *pass) rolling(kind Kind, hosts []Host) []Step {
 	if len(hosts) == 0 || !p.Cluster.Quorum {
 		return nil
@@ -198,11 +212,12 @@ func (p *pass) rolling(kind Kind, hosts []Host) []Step {
 }
 
 func (p *pass) moveBack() []Step {
-	// The cluster version rises within seconds after the last etcd has left, so a version of 3.6 proves nothing then.
+	// Check Downgraded, and not the cluster version. The version rises within seconds after the last etcd has left, so a
+	// version that still reads 3.6 may be about to change.
 	if p.Directory.Etcd.NeedsDowngrade() && !p.some(Host.onEtcd) && !p.Cluster.Downgraded && p.on(guardDowngrade) {
 		return p.downgrading()
 	}
-	// These steps stop no member that serves.
+	// Members that are already stopped, or whose move back has begun, can go at once: their steps stop no serving member.
 	idle := func(h Host) bool {
 		begun := h.Etcd && h.Moving
 		return h.ranEtcd() && h.Data && (begun || h.stopped() && !p.mayBeReplaced(h))
@@ -211,7 +226,8 @@ func (p *pass) moveBack() []Step {
 		p.rolling(MoveBack, p.where(func(h Host) bool { return h.onTroupe() && h.running() })))
 }
 
-// downgrading first finishes an interrupted move, because a downgrade needs all members.
+// downgrading returns the next steps that lower the cluster version for etcd 3.6. It first finishes any interrupted
+// move to troupe, because a downgrade needs all members to be ready.
 func (p *pass) downgrading() []Step {
 	if steps := p.finishing(func(h Host) bool { return h.Moving && !h.ready() }); len(steps) > 0 {
 		return steps
@@ -223,7 +239,7 @@ func (p *pass) downgrading() []Step {
 	return []Step{{Kind: Downgrade}}
 }
 
-// afterMove returns the facts of a host that follow if a step of the move succeeds.
+// afterMove returns the state that the host will have after a successful Halt, Move or MoveBack step.
 func (h Host) afterMove(kind Kind) Host {
 	h = h.started(Active)
 	h.Etcd, h.Enabled = kind != Move, kind == Move

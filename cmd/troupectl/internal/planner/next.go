@@ -7,27 +7,30 @@ import (
 	"strings"
 )
 
-// Decision is what to do next. Without Steps, Waiting and Problems, the hosts are as the directory says.
+// Decision is what apply should do next. If Steps, Waiting and Problems are all empty, the hosts already match the
+// cluster directory.
 type Decision struct {
-	// Steps are of one Kind, and may run at the same time.
+	// Steps all have the same Kind, and may run at the same time.
 	Steps []Step
-	// Waiting is what may still happen by itself. It counts only without Steps.
+	// Waiting describes an event that may still happen without any step, such as a learner catching up. It is relevant
+	// only if Steps is empty.
 	Waiting string
-	// Problems say what cannot be done, with the remedies. They count only without Steps.
+	// Problems describe what cannot be done, each with its remedy. They are relevant only if Steps is empty.
 	Problems []string
 	Edits    []Edit
 }
 
-// pass is one decision in the making.
+// pass holds the state of one call of Next: the facts, and the Decision that is being built.
 type pass struct {
 	World
 	Decision
 	level level
-	// restoring means that the members' data is still to be replaced.
+	// restoring is true if a restore still has to replace the members' data.
 	restoring bool
 }
 
-// row gives the steps of one task, if it has any that the guards allow.
+// row is one task in Next's ordered lists of tasks. steps returns the task's next steps, or none if there is nothing to
+// do or a guard forbids it. Next skips the row if the pass's level is below needs.
 type row struct {
 	needs level
 	steps func(*pass) []Step
@@ -68,7 +71,8 @@ var (
 	}
 )
 
-// Next returns the steps of the first row that has any.
+// Next decides what to do next. It goes through the tasks for the cluster's situation (restore, move, bootstrap or
+// normal operation) in order, and returns the steps of the first task that has any.
 func Next(w World) Decision {
 	p := &pass{World: w, level: allowAll}
 	p.restoring = p.chooseRestoring()
@@ -92,10 +96,11 @@ func Next(w World) Decision {
 	return p.Decision
 }
 
-// Plan returns all steps, in the groups of Next, if each succeeds and each wait ends. last is the decision after them.
+// Plan predicts a whole run of apply, assuming that every step succeeds and every wait ends. Each group holds the steps
+// from one call of Next. last is the final decision, which has no steps.
 func Plan(w World) (groups [][]Step, last Decision) {
 	waited := false
-	for range 100 * len(w.Hosts) { // far more than any task takes
+	for range 100 * len(w.Hosts) { // far more rounds than any task takes
 		last = Next(w)
 		switch {
 		case len(last.Steps) > 0:
@@ -125,7 +130,8 @@ func (p *pass) each(test func(Host) bool, step func(Host) Step) (steps []Step) {
 	return steps
 }
 
-// deliver brings certificates and revocation lists to the members, which take them without a restart.
+// deliver returns the steps that copy changed certificates and revocation lists to the members. The members load these
+// files without a restart.
 func (p *pass) deliver() (steps []Step) {
 	withheld := p.withheld()
 	for _, h := range p.where(p.own) {
@@ -134,7 +140,8 @@ func (p *pass) deliver() (steps []Step) {
 	return steps
 }
 
-// deliverToLeaving is for revoked members that go on serving until their successors have joined.
+// deliverToLeaving returns the steps that copy the revocation lists to revoked members which keep serving until their
+// successors have joined.
 func (p *pass) deliverToLeaving() (steps []Step) {
 	for _, h := range p.where(func(h Host) bool { return h.listed() && h.running() && p.ownership(h) == retired }) {
 		steps = append(steps, p.delivery(h, p.Directory.Lists, p.withheld())...)
@@ -142,7 +149,9 @@ func (p *pass) deliverToLeaving() (steps []Step) {
 	return steps
 }
 
-// delivery leaves certificates and keys alone if one file is unknown, because they only work together.
+// delivery returns the step that copies the missing or changed files of wanted to h. If h has a file that does not come
+// from the cluster directory, only revocation lists are delivered, and that file is not replaced. Certificates and keys
+// only work together, so replacing some of them could break the member.
 func (p *pass) delivery(h Host, wanted map[string]File, withheld []string) []Step {
 	files := stale(h, wanted, withheld)
 	if unknown := p.unknown(h, wanted); len(unknown) > 0 {
@@ -159,23 +168,27 @@ func (p *pass) delivery(h Host, wanted map[string]File, withheld []string) []Ste
 	return []Step{s}
 }
 
-// start starts the stopped members that have data. Without a quorum the list is unknown, but a member that was
-// removed stops again by itself.
+// start returns the steps that start the stopped members that have data. Without a quorum, the member list is unknown,
+// so start may start a member that has been removed. That is harmless, because a removed member stops again by itself.
 func (p *pass) start() []Step {
 	return p.each(func(h Host) bool {
 		if h.Etcd || h.unmoved() {
 			return false
 		}
 		restarts := p.Cluster.Quorum && p.level == allowAll && p.outdated(h) && p.mayChange(h) && !p.moving()
-		if h.running() { // an interrupted restore may have disabled it; without the package there may be no unit to enable
+		// Enable the service of a running member, because an interrupted restore may have disabled it. If the package is not
+		// installed, there may be no unit to enable.
+		if h.running() {
 			return p.own(h) && p.hasEntry(h) && h.ready() && !h.Enabled && h.Version != ""
 		}
 		return p.own(h) && h.stopped() && h.Data && (p.hasEntry(h) || !p.Cluster.Quorum) && !restarts && p.mayStart(h)
 	}, Start.on)
 }
 
-// mayStart leaves a member alone that has asked for a person, unless its last start was apply's. It also starts no
-// other program than the package's, and no cluster that may have been replaced.
+// mayStart reports whether apply may start the member on h. It returns false in these cases:
+//   - The member has exited with status 78, which asks for an operator, and its last start was not made by apply.
+//   - The systemd unit would run another program than the package's.
+//   - The member is stopped, and another cluster may have replaced the member's cluster (see mayBeReplaced).
 func (p *pass) mayStart(h Host) bool {
 	if h.stopped() && h.Refused && !h.Changing && !h.MarksBootstrap && p.on(guardRefused) {
 		p.note(fmt.Sprintf(`%s has stopped with status 78. On %s, read "journalctl -u troupe", remove the cause, and run `+
@@ -185,8 +198,10 @@ func (p *pass) mayStart(h Host) bool {
 	return h.Checks.Unit == "" && (h.running() || !p.mayBeReplaced(h))
 }
 
-// updateInitialCluster brings initial-cluster up to date. If m1 still listed itself alone, it would accept a backup
-// from before the cluster grew, and be restored by hand as a cluster of its own.
+// updateInitialCluster returns the steps that write the current members into initial-cluster on each host.
+//
+// Suppose a cluster has grown from m1 to m1, m2 and m3, but m1's initial-cluster still lists only m1. A restore by hand
+// would then accept a backup from before the growth, and turn m1 into a separate cluster.
 func (p *pass) updateInitialCluster() []Step {
 	if !p.Cluster.Quorum || p.some(func(h Host) bool { return !p.hasEntry(h) || h.Entry.Learner }) {
 		return nil
@@ -202,12 +217,14 @@ func (p *pass) initialClusterStep(h Host) Step {
 	return s
 }
 
-// arrived returns the BootstrapSettings of a member that has data.
+// arrived returns the BootstrapSettings for a member that already has data: all current members, and a cluster state
+// that is not new.
 func (p *pass) arrived(c Config) BootstrapSettings {
 	return BootstrapSettings{Members: p.members(), Learner: c.Learner}
 }
 
-// updateFolders keeps each folder a complete /etc/troupe, for playbooks.
+// updateFolders returns the steps that update troupe.yaml in each member's folder of the cluster directory. Each folder
+// thereby stays a complete copy of /etc/troupe, which playbooks can deploy.
 func (p *pass) updateFolders() []Step {
 	if !p.Cluster.Quorum || p.some(func(h Host) bool { return h.Entry.Learner }) {
 		return nil
@@ -224,7 +241,7 @@ func (p *pass) updateFolders() []Step {
 	})
 }
 
-// review has no steps. It says what is unfinished.
+// review never returns steps. It records in the Decision what is still unfinished: events to wait for, and problems.
 func (p *pass) review() []Step {
 	if !p.Cluster.Quorum {
 		p.reviewOutage()
@@ -258,7 +275,8 @@ func (p *pass) review() []Step {
 	return nil
 }
 
-// quorumIsGone reports whether too many of the listed voters are revoked and silent, or have lost their data.
+// quorumIsGone reports whether so many voters are gone that the rest cannot form a quorum, and if so notes the problem.
+// A voter is gone if it neither runs nor responds, and it is either revoked or has lost its data.
 func (p *pass) quorumIsGone() bool {
 	voters := p.count(Host.votes)
 	gone := p.where(func(h Host) bool {

@@ -5,22 +5,23 @@ import (
 	"slices"
 )
 
-// Record is the directory's memory of what it has done or begun.
+// Record is stored in the cluster directory, and holds what apply has done or begun in earlier runs.
 type Record struct {
-	// Bootstrapped means that the cluster has answered, and so is never founded again.
+	// Bootstrapped means that the cluster has been seen running, so apply must never bootstrap it again.
 	Bootstrapped bool `json:"founded"`
-	// Known has the digests of the files and settings that were written to a place, or found there as they should be.
-	// A place is a host's address, or a FolderPlace.
+	// Known maps a place to the digests of the files and settings that apply has written there, or has found there with
+	// the wanted content. A place is a host's address, or the result of FolderPlace.
 	Known    map[string][]string `json:"known,omitempty"`
 	Restores []Restore           `json:"restores,omitempty"`
-	// BackupURLs are the values of backup-url that the members have had. admin.env may still name any of them.
+	// BackupURLs are all values of backup-url that the members have had. They are kept because admin.env may still contain
+	// any of them.
 	BackupURLs []string `json:"backup_urls,omitempty"`
 }
 
 // FolderPlace returns the key of a member's folder in Record.Known.
 func FolderPlace(name string) string { return "members/" + name }
 
-// Know returns the record with further digests at a place.
+// Know returns a copy of the record in which digests are added to Known[place].
 func (r Record) Know(place string, digests ...string) Record {
 	return r.knowOnly(place, slices.Concat(r.Known[place], digests))
 }
@@ -37,7 +38,7 @@ func (r Record) knowOnly(place string, digests []string) Record {
 	return r
 }
 
-// Remember returns the record to store before the decision is carried out.
+// Remember returns the updated Record, which the caller must store before it carries out the decision d.
 func (w World) Remember(d Decision) Record {
 	r := w.Directory.Record
 	r.Bootstrapped = w.bootstrapped()
@@ -70,18 +71,20 @@ func (r Record) rememberBackup(s Settings) Record {
 	return r
 }
 
-// BackupApplied reports whether the members that answer have been ready with the directory's backup-url.
+// BackupApplied reports whether the backup-url in the cluster directory has taken effect: every reachable member has
+// that setting, and has become ready with it.
 func (w World) BackupApplied() bool {
 	return w.some(w.configured) && !w.some(func(h Host) bool { return w.movesBackup(h) || w.own(h) && h.Changing })
 }
 
-// movesBackup reports whether a member that has run is to get another backup-url.
+// movesBackup reports whether h has a member with data whose backup-url differs from the wanted one.
 func (w World) movesBackup(h Host) bool {
 	return w.configured(h) && h.Config.Settings[backupURL] != h.Want.Settings[backupURL]
 }
 
-// rememberEqual forgets earlier contents once a host is up to date. If they come back, somebody else has put them
-// there.
+// rememberEqual adds to Known the digests of the files and settings on h that match the cluster directory. Once all of
+// them match, it also drops the host's older digests. If an old content appears on the host after that, someone else
+// has put it there, and apply must not treat it as its own.
 func (r Record) rememberEqual(h Host) Record {
 	var equal []string
 	for name, file := range h.Want.Files {
@@ -121,7 +124,7 @@ func (r Record) rememberStep(s Step, h Host) Record {
 	return r
 }
 
-// Host returns the host at an address, or an empty one.
+// Host returns the host with the given address, or the zero Host if there is none.
 func (w World) Host(address string) Host {
 	if i := slices.IndexFunc(w.Hosts, func(h Host) bool { return h.Address == address }); i >= 0 {
 		return w.Hosts[i]

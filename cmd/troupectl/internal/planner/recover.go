@@ -7,22 +7,23 @@ import (
 	"strings"
 )
 
-// A recovery makes a snapshot of the best survivor of a lost quorum. An ordinary restore of that snapshot follows, so
-// the rules in this file only decide whether a recovery may begin.
+// A recovery (apply --recover) continues a cluster that has lost its quorum. It makes a snapshot from the best
+// surviving member, and then runs an ordinary restore of that snapshot. So the rules in this file only decide whether a
+// recovery may begin.
 
 // Recovery describes a cluster that has lost its quorum for good.
 type Recovery struct {
-	// Survivors are the directory's members that have data, or that still run.
+	// Survivors are the members of the cluster directory that still have their data, or that still respond.
 	Survivors []Host
-	// Stopped are the hosts on which the recovery stops the service. They include those of revoked members.
+	// Stopped are the hosts on which the recovery stops the service, including the hosts of revoked members.
 	Stopped []Host
-	// Voters is their number, and Lost names the voters that are no Survivors.
+	// Voters is the number of voters in the cluster. Lost holds the names of the voters that are not among the Survivors.
 	Voters int
 	Lost   []string
 }
 
-// ConfiguredMembers returns the names in the survivors' initial-cluster, by their addresses. That list stands in for
-// the cluster's own if no member answers.
+// ConfiguredMembers maps addresses to member names, according to initial-cluster on the surviving hosts. A recovery
+// uses this map in place of the cluster's member list if no member responds.
 func (w World) ConfiguredMembers() map[string]string {
 	names := map[string]string{}
 	for _, h := range w.where(w.configured) {
@@ -36,7 +37,8 @@ func (w World) ConfiguredMembers() map[string]string {
 	return names
 }
 
-// Recover returns the recovery that the facts allow, or the reasons against one, each with its remedy.
+// Recover plans a recovery from a lost quorum. If problems is not empty, the recovery must not run, and each problem
+// gives a reason and its remedy.
 func (w World) Recover() (r Recovery, problems []string) {
 	if w.Cluster.Quorum {
 		return r, []string{"the cluster has a quorum, so there is nothing to recover; run apply without --recover"}
@@ -84,7 +86,8 @@ func (w World) Recover() (r Recovery, problems []string) {
 	return r, problems
 }
 
-// canVote reports whether a voter runs, or would if somebody started it. One that systemd has seen fail would not.
+// canVote reports whether the voter on h is running, or could run if someone started it. A member that systemd has seen
+// fail is assumed to be unable to run.
 func (w World) canVote(h Host) bool {
 	isMember := w.ownership(h) == ours || w.ownership(h) == retired
 	return h.Responds || isMember && h.Data && !h.Refused && !h.Retrying
@@ -109,9 +112,10 @@ func (w World) recoveryBlocker(h Host, name string, votes bool) string {
 	return ""
 }
 
-// restoreBlockers tries the plan of the restore, so that no survivor is stopped for a restore that cannot follow.
+// restoreBlockers simulates the restore that ends a recovery, and returns the problems that would prevent it. This
+// check comes first, so that no surviving member is stopped for a restore that cannot follow.
 func (w World) restoreBlockers() []string {
-	const start = 1 << 60 // beyond any revision, so that the trial needs no bump
+	const start = 1 << 60 // higher than any real revision, so that the simulation needs no revision bump
 	w.Flags.Restore = Restore{File: "recovery", Token: "recovery", Start: start}
 	groups, last := Plan(w)
 	if slices.ContainsFunc(groups, func(steps []Step) bool { return steps[0].Kind == Swap }) {
@@ -120,15 +124,17 @@ func (w World) restoreBlockers() []string {
 	return append(last.Problems, "the recovery ends with a restore, which cannot run now")
 }
 
-// FinishedRecovery reports whether the file of the flags is the last one that was restored, and its cluster serves.
+// FinishedRecovery reports whether the file in Flags.Restore is the file that was restored last, that restore has
+// finished, and the restored cluster has a quorum.
 func (w World) FinishedRecovery() bool {
 	restores := w.Directory.Record.Restores
 	return w.Cluster.Quorum && len(restores) > 0 && restores[len(restores)-1].File == w.Flags.Restore.File &&
 		restores[len(restores)-1].Phase == Finished
 }
 
-// ResumesRecovery reports whether an interrupted recovery has begun to restore the file of the flags, and that file is
-// still the best copy. It is not if the old cluster may have run since.
+// ResumesRecovery reports whether an interrupted recovery should be continued. That is so if the recovery has begun to
+// restore the file in Flags.Restore, and that file is still the best copy of the data. The file is no longer the best
+// copy if the old cluster may have run since the file was made.
 func (w World) ResumesRecovery() bool {
 	restores := w.Directory.Record.Restores
 	if len(restores) == 0 {
@@ -139,7 +145,8 @@ func (w World) ResumesRecovery() bool {
 	case last.File != w.Flags.Restore.File || last.Phase == Finished:
 		return false
 	case w.released(last.Token):
-		lost := func(h Host) bool { return h.wanted() && h.reachable() && !h.Data } // it had data at the release
+		// Every member had data when the restore was released, so a member without data has lost it since.
+		lost := func(h Host) bool { return h.wanted() && h.reachable() && !h.Data }
 		return BootstrapSettings{Members: last.Members}.lists(w.members()) && !w.some(lost)
 	case w.some(func(h Host) bool { return h.Restore.Token == last.Token }):
 		return true

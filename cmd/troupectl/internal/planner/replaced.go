@@ -7,26 +7,30 @@ import (
 	"strings"
 )
 
-// A recovery by hand continues the cluster from one member, say m1, and leaves m2 and m3 with the old data. If m2 and
-// m3 start again, they have a quorum of their own, and grant a lock that m1 has granted. The rules in this file keep
-// apply from making such a second cluster while no quorum can say who the members are.
+// The rules in this file keep apply from creating a second cluster while there is no quorum to confirm the member list.
+//
+// Suppose an operator has recovered the cluster by hand from m1 alone, and m2 and m3 still have the old data. If apply
+// started m2 and m3, they would form a quorum of their own, and could grant a lock that m1 has already granted.
 
-// Timeline is what a member's data says about its cluster. The IDs are 0 if the WAL could not be read.
+// Timeline identifies the cluster and the member that a data directory belongs to. Both IDs are 0 if the WAL could not
+// be read.
 type Timeline struct {
 	Cluster, Member uint64
-	// ForcedOut are the members that --force-new-cluster has removed in this data.
+	// ForcedOut holds the IDs of the members that --force-new-cluster has removed, as recorded in this data directory.
 	ForcedOut []uint64
 }
 
-// contradicts reports whether two members' data cannot be of one cluster.
+// contradicts reports whether the data of two members cannot belong to the same cluster: the cluster IDs differ, or one
+// member has removed the other with --force-new-cluster.
 func (h Timeline) contradicts(other Timeline) bool {
 	restored := h.Cluster != 0 && other.Cluster != 0 && h.Cluster != other.Cluster
 	return restored || slices.Contains(h.ForcedOut, other.Member) || slices.Contains(other.ForcedOut, h.Member)
 }
 
-// mayBeReplaced reports whether another cluster may have taken the place of a stopped member's, and notes why.
+// mayBeReplaced reports whether the cluster of the stopped member h may have been replaced by another cluster, for
+// example through a recovery by hand. If so, it notes the reason as a problem.
 func (p *pass) mayBeReplaced(h Host) bool {
-	if p.Cluster.Quorum && h.Entry.ID == h.Timeline.Member { // the cluster that serves lists this very member
+	if p.Cluster.Quorum && h.Entry.ID == h.Timeline.Member { // the serving cluster lists this exact member ID
 		return false
 	}
 	if p.on(guardReplaced) && p.some(func(o Host) bool {
@@ -37,7 +41,8 @@ func (p *pass) mayBeReplaced(h Host) bool {
 			`Run "troupectl cert revoke NAME" for each member that was left behind, and then apply again`)
 		return true
 	}
-	// A host that has booted without its data volume shows no more than one that is down.
+	// Find the hosts whose data cannot be checked: those that are down, and those that have booted without their data
+	// volume.
 	silent := p.where(func(o Host) bool { return !o.Responds && (o.wanted() && !o.reachable() || p.own(o) && !o.Data) })
 	if p.Cluster.Quorum || len(silent) == 0 || !h.stoppedByHand() {
 		return false
@@ -54,8 +59,11 @@ func (h Host) stoppedByHand() bool {
 	return !h.Retrying && !h.MarksBootstrap && !h.Changing && !restored
 }
 
-// checkWholeCluster refuses to restore only a part of a cluster, as a copy of the directory from before its growth
-// would. The other members would go on with the old data. With a quorum, the cluster's own list shows them.
+// checkWholeCluster refuses a restore if initial-cluster on h lists a member that the cluster directory has never had.
+// This happens with an old copy of the directory, from before the cluster grew. The restore would cover only some of
+// the members, and the others would keep running with the old data.
+//
+// The check is skipped if the cluster has a quorum, because the cluster's member list then reveals such members.
 func (p *pass) checkWholeCluster(h Host) {
 	if ownership := p.ownership(h); p.Cluster.Quorum || !h.Data || ownership != ours && ownership != retired {
 		return
@@ -71,7 +79,7 @@ func (p *pass) checkWholeCluster(h Host) {
 	}
 }
 
-// knows reports whether an entry of initial-cluster is a member of the directory, or a revoked one.
+// knows reports whether an entry of initial-cluster belongs to a current or a revoked member of the cluster directory.
 func (w World) knows(name, peerURL string) bool {
 	address := ""
 	if u, err := url.Parse(peerURL); err == nil {

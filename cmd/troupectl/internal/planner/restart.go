@@ -7,13 +7,15 @@ import (
 	"slices"
 )
 
-// outdated reports whether a member may run with another program or other settings than it should.
+// outdated reports whether the member on h may be running with another program version or other settings than the
+// wanted ones.
 func (p *pass) outdated(h Host) bool {
 	return p.needsPackage(h) || h.Replaced != "" || h.Changing || !maps.Equal(h.Config.Settings, h.Want.Settings)
 }
 
-// reconfigure changes the members that have not come up, in a cluster without a quorum. Their settings or their program
-// may be the cause, and none can be ready before the others have the change too.
+// reconfigure returns the steps that give new settings or a new package to all members that have not come up, if the
+// cluster has no quorum. The old settings or program may be why these members fail. They are changed at the same time,
+// because none of them can become ready before the others have the change too.
 func (p *pass) reconfigure() []Step {
 	return p.each(func(h Host) bool {
 		differs := p.needsPackage(h) || !maps.Equal(h.Config.Settings, h.Want.Settings)
@@ -21,8 +23,9 @@ func (p *pass) reconfigure() []Step {
 	}, func(h Host) Step { return p.changing(Reconfigure, h) })
 }
 
-// restart changes one member. Those that are not ready go first, since they may be the only ones that can, and the
-// leader goes last, so that there is one election.
+// restart returns the step that applies new settings or a new package to one member. Members that are not ready go
+// before ready ones, because they may be the only members that can be restarted safely. The leader goes last, so that
+// there is only one election.
 func (p *pass) restart() []Step {
 	outdated := p.where(func(h Host) bool {
 		return p.own(h) && h.Data && p.outdated(h) && (p.hasEntry(h) || !p.Cluster.Quorum && h.Changing) && p.mayChange(h)
@@ -52,7 +55,8 @@ func (p *pass) mayRestart(h Host) (allowed, outage bool) {
 	case !p.on(guardRestartQuorum):
 		return true, false
 	case !p.Cluster.Quorum:
-		// An active member may be serving clients, and only this machine be shut out.
+		// No quorum is visible, but that may only be because this machine cannot reach the cluster. So an active member may
+		// still be serving clients.
 		few := p.count(Host.wanted) < 3
 		return h.Changing && (h.Unit != Active || few), h.Unit == Active
 	case h.stopped(), h.Entry.Learner, !h.ready() && p.othersKeepQuorum(h):
@@ -70,7 +74,8 @@ func (p *pass) mayRestart(h Host) (allowed, outage bool) {
 func (p *pass) changing(kind Kind, h Host) Step {
 	s := kind.on(h)
 	s.BootstrapSettings = p.arrived(h.Config)
-	if h.MarksBootstrap { // its data may be too young to count
+	// During a bootstrap, the member's data may be too new to rely on, so keep the settings for its first start.
+	if h.MarksBootstrap {
 		s.BootstrapSettings = h.Config.BootstrapSettings
 	}
 	s.Changes = h.Config.Settings.changesTo(h.Want.Settings)

@@ -7,32 +7,32 @@ import (
 	"troupe/cmd/internal/backup/replay"
 )
 
-// Restore is one attempt to make a new cluster of a snapshot. The directory records it, and so does each host, so that
-// another copy of the directory can finish it.
+// Restore describes one attempt to create a new cluster from a snapshot. It is recorded both in the cluster directory
+// and on each host, so that another copy of the directory can finish the attempt.
 type Restore struct {
 	// File is the snapshot's digest.
 	File string `json:"file"`
-	// Token gives the new cluster IDs that no other attempt has.
+	// Token is unique to this attempt. It gives the new cluster IDs that no other attempt has.
 	Token string `json:"token"`
 	// Members is the new cluster's initial-cluster.
 	Members string `json:"members"`
-	// Start is its first revision.
+	// Start is the revision at which the new cluster starts.
 	Start int64 `json:"start"`
 	Phase Phase `json:"phase"`
-	// Users is the operator's choice of users, if there was one. UsersDigest identifies the users that replace the
-	// snapshot's own.
+	// Users is the operator's choice of which users and roles to restore, or empty if the operator made none. UsersDigest
+	// identifies the users that replace those in the snapshot.
 	Users       replay.Users `json:"users,omitempty"`
 	UsersDigest string       `json:"users_digest,omitempty"`
-	// EnableUsers means that the snapshot has authentication off, and that the directory has never had a cluster. The
-	// restore then turns authentication on, as a bootstrap does.
+	// EnableUsers means that the restore turns authentication on, as a bootstrap does. It is set if the snapshot has
+	// authentication off, and the cluster directory has never had a cluster.
 	EnableUsers bool `json:"enable_users,omitempty"`
 }
 
 // Phase is how far a restore has got, on one host or as a whole.
 type Phase string
 
-// A host is Released once all are Restored. Only then may it start, so one released host shows that clients may have
-// written to the new cluster.
+// The phases of a restore. A host becomes Released once all hosts are Restored, and its member may start only then. So
+// if even one host is Released, clients may already have written to the new cluster.
 const (
 	Begun    Phase = "begun"
 	Swapping Phase = "swapping"
@@ -41,7 +41,7 @@ const (
 	Finished Phase = "finished"
 )
 
-// restores returns what the directory and the hosts know.
+// restores returns all restore attempts that are recorded in the cluster directory or on the hosts.
 func (w World) restores() []Restore {
 	all := slices.Clone(w.Directory.Record.Restores)
 	for _, h := range w.Hosts {
@@ -58,18 +58,19 @@ func (w World) released(token string) bool {
 	})
 }
 
-// holds reports whether the host's data comes from the restore.
+// holds reports whether the host's data comes from the restore r.
 func (h Host) holds(r Restore) bool {
 	return h.Restore.Token == r.Token && h.Restore.Phase != Swapping && h.Data
 }
 
-// complete reports whether all members have the data of the restore.
+// complete reports whether the restore r was made for the current members, and all of them have its data.
 func (w World) complete(r Restore) bool {
 	return BootstrapSettings{Members: r.Members}.lists(w.members()) &&
 		!w.some(func(h Host) bool { return h.wanted() && (!w.own(h) || !h.holds(r)) })
 }
 
-// seen returns the highest revision that is known, apart from those of one restore.
+// seen returns the highest revision that any host has shown or any restore has started at. It ignores the restore
+// attempt with the given token, and the hosts that have that attempt's data.
 func (w World) seen(token string) (revision int64) {
 	for _, h := range w.Hosts {
 		if h.Restore.Token != token && w.ownership(h) != foreign {
@@ -84,7 +85,8 @@ func (w World) seen(token string) (revision int64) {
 	return revision
 }
 
-// BegunRestore returns the last restore, if it was of the file of --restore and has been interrupted.
+// BegunRestore returns the latest restore attempt if that attempt used the file given with --restore and was
+// interrupted before its release. Otherwise it returns the zero Restore.
 func (w World) BegunRestore() (last Restore) {
 	for _, r := range w.restores() {
 		if r.Start >= last.Start {
@@ -97,11 +99,12 @@ func (w World) BegunRestore() (last Restore) {
 	return last
 }
 
-// NeverRan reports whether the directory has never had a cluster, apart from a restore that is not finished yet.
+// NeverRan reports whether the cluster directory has never had a cluster. An unfinished restore of its first cluster
+// does not count as a cluster.
 func (w World) NeverRan() bool { return (&pass{World: w}).needsBootstrap() || w.owesUsers() }
 
-// owesUsers reports whether the directory's last restore has yet to turn authentication on. One that was given up for a
-// bootstrap has not.
+// owesUsers reports whether the last restore of the cluster directory still has to turn authentication on. It returns
+// false if that restore was abandoned, and the cluster was bootstrapped instead.
 func (w World) owesUsers() bool {
 	record := w.Directory.Record
 	if len(record.Restores) == 0 {
@@ -111,8 +114,9 @@ func (w World) owesUsers() bool {
 	return last.EnableUsers && (last.Phase == Released || last.Phase == Begun && !record.Bootstrapped)
 }
 
-// enableRestoredUsers turns authentication on in the first cluster of a directory. Otherwise the grants of the clients
-// that `cert client` sets up would restrict nothing.
+// enableRestoredUsers returns the step that turns authentication on, if the first cluster of a cluster directory was
+// restored from a snapshot that had it off. Otherwise the permissions of the clients that `cert client` sets up would
+// restrict nothing.
 func (p *pass) enableRestoredUsers() []Step {
 	if !p.owesUsers() || !p.Cluster.Quorum || p.Cluster.Users {
 		return nil
@@ -120,7 +124,9 @@ func (p *pass) enableRestoredUsers() []Step {
 	return []Step{{Kind: EnableUsers}}
 }
 
-// resumable returns an earlier attempt with the same file that is still right. The old cluster may have gone on since.
+// resumable returns an interrupted restore attempt that can be continued. The attempt must have the same file, users
+// and members, and must not have been released. Its start revision must also still be well above every revision seen,
+// because the old cluster may have kept running since the attempt began.
 func (p *pass) resumable() (Restore, bool) {
 	for _, r := range p.restores() {
 		ahead := r.Start > p.seen(r.Token)+replay.BumpStep/4 || !p.on(guardBump)
@@ -132,7 +138,8 @@ func (p *pass) resumable() (Restore, bool) {
 	return Restore{}, false
 }
 
-// chooseRestoring reports whether data is to be replaced. It refuses a restore that is half done or repeated.
+// chooseRestoring reports whether a restore has to replace the members' data. It records a problem if a half-done
+// restore is not continued with --restore, or if a file is restored a second time without --again.
 func (p *pass) chooseRestoring() bool {
 	file := p.Flags.Restore.File
 	if file == "" {
@@ -153,7 +160,7 @@ func (p *pass) chooseRestoring() bool {
 		superseded := p.some(func(h Host) bool { return p.own(h) && h.Restore.Token != r.Token })
 		if r.File == file && r.Phase != Finished && p.released(r.Token) && !superseded &&
 			(!p.Flags.Again || p.complete(r)) {
-			return false // only the start is left
+			return false // the data is in place, and the members only have to be started
 		}
 	}
 	repeated := slices.ContainsFunc(p.restores(), func(r Restore) bool { return r.File == file && p.released(r.Token) })
@@ -165,7 +172,8 @@ func (p *pass) chooseRestoring() bool {
 	return true
 }
 
-// restore writes the new data beside the old before it stops any member, so that a full disk costs no outage.
+// restore returns the next steps of a restore. It writes the new data beside the old data before it stops any member,
+// so that a full disk causes no outage.
 func (p *pass) restore() []Step {
 	if !p.mayRestore() {
 		return nil
@@ -205,8 +213,9 @@ func (p *pass) mayRestore() bool {
 	return p.allEquipped()
 }
 
-// beginning chooses the first revision. For example, a file of revision 5 was restored once, and clients have seen
-// 1000000900. Then it starts at 2000000005.
+// beginning returns the step that begins a restore, and chooses a start revision above all revisions that clients may
+// have seen. For example, a file with revision 5 has been restored once before, and clients have since seen revision
+// 1000000900. The new cluster then starts at revision 2000000005.
 func (p *pass) beginning() Step {
 	r := p.Flags.Restore
 	r.Members = p.members()
@@ -215,7 +224,8 @@ func (p *pass) beginning() Step {
 	if behind := p.seen(r.Token) - p.Flags.Revision; behind > 0 && p.on(guardBump) {
 		r.Start = max(r.Start, p.Flags.Revision+int64(replay.BumpFor(behind)))
 	}
-	r.Token += fmt.Sprint("-", r.Start) // this run may have to begin again, with other data
+	// This run may have to begin a second attempt with other data, and that attempt needs a different token.
+	r.Token += fmt.Sprint("-", r.Start)
 	s := Step{Kind: Begin, Restore: r, Outage: p.Cluster.Quorum}
 	for _, revoked := range p.Undelivered() {
 		stoppable := p.some(func(h Host) bool { return p.ownership(h) == retired && h.Entry.Name == revoked.Name })
@@ -226,7 +236,8 @@ func (p *pass) beginning() Step {
 	return s
 }
 
-// release finishes a restore that has replaced the data of all members.
+// release returns the steps that mark the restored hosts as Released, which allows their members to start. It finishes
+// a restore that has already replaced the data of all members.
 func (p *pass) release() []Step {
 	return p.each(func(h Host) bool { return p.own(h) && h.Restore.Phase == Restored }, func(h Host) Step {
 		return Step{Kind: Release, Address: h.Address, Name: h.Name(), Restore: h.Restore}

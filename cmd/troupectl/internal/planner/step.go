@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Kind is what a step does. Step.Text says it in words.
+// Kind is the type of a step. Step.Text describes a step in words.
 type Kind string
 
 // The kinds of steps.
@@ -40,28 +40,29 @@ const (
 	Downgrade            Kind = "downgrade"
 )
 
-// Step is one change. Any part of it may have happened when a run is interrupted.
+// Step is one change that apply makes. A step is not atomic: if a run is interrupted, any part of it may have happened.
 type Step struct {
 	Kind Kind
-	// Address and Name are those of the host and its member. A step of the whole cluster has none.
+	// Address is the host's address, and Name is the name of its member. Both are empty in a step for the whole cluster.
 	Address, Name string
-	// Files are written, or moved aside by Clear. A revocation list without a Digest has to be signed first.
+	// Files are the files to write, or for Clear the files to rename and keep. A revocation list without a Digest must be
+	// signed before it is written.
 	Files map[string]File
-	// BootstrapSettings goes into troupe.yaml, and Changes are those of its other settings.
+	// BootstrapSettings is written to troupe.yaml. Changes lists the changes to the other settings in that file.
 	BootstrapSettings BootstrapSettings
 	Changes           []Change
-	// Keep asks for a copy of the troupe.yaml that is replaced.
+	// Keep means that a copy of the old troupe.yaml is kept when the file is replaced.
 	Keep bool
-	// Version is the package to install, and From the one that it replaces.
+	// Version is the package version to install, and From is the version that it replaces.
 	Version, From string
-	// Outage means that the cluster stops serving.
+	// Outage means that the cluster stops serving during this step.
 	Outage bool
-	// Transferee is the address of the other of two voters, which takes the lead. The removed one then Stops, if it can be
-	// reached.
+	// Transferee is set when one of only two voters is removed. It is the address of the other voter, which first becomes
+	// the leader. Stops means that the removed member's host is reachable, and its service is stopped after the removal.
 	Transferee string
 	Stops      bool
 	Restore    Restore
-	// Lost are the revoked members that a restore cannot stop.
+	// Lost holds the names of the revoked members that a restore cannot stop.
 	Lost []string
 	// DropIns are the files that RemoveDropIn removes.
 	DropIns []string
@@ -90,7 +91,7 @@ var texts = map[Kind]string{
 	Downgrade:            "lower the cluster version to 3.6, which etcd needs",
 }
 
-// Text says what the step does to its member, with everything that the administrator must know before.
+// Text describes what the step does, including every consequence that the administrator must know beforehand.
 func (s Step) Text() string {
 	text := texts[s.Kind]
 	switch s.Kind {

@@ -12,13 +12,14 @@ import (
 
 const backupURL = "backup-url"
 
-// Text returns the value of a key if that is a string.
+// Text returns the value of a setting if the value is a string, and "" otherwise.
 func (s Settings) Text(key string) (text string) {
 	_ = json.Unmarshal([]byte(s[key]), &text) // any other value leaves the text empty
 	return text
 }
 
-// word returns a number or a boolean as the daemon reads it. The daemon also accepts both in quotes.
+// word returns a numeric or boolean setting as lower-case text without quotes. The daemon accepts such values both with
+// and without quotes.
 func (s Settings) word(key string) string {
 	return strings.ToLower(strings.TrimSpace(cmp.Or(s.Text(key), s[key])))
 }
@@ -32,7 +33,8 @@ func (s Settings) Quota() (bytes int64, valid bool) {
 
 var (
 	secretKey = regexp.MustCompile(`password|secret|^(auth|discovery.*)-token$|^discovery-(user|config)$`)
-	// secretValue matches a login in a URL, a secret under a nested key or in a query, and a backup's secret key.
+	// secretValue matches values that contain a secret: credentials in a URL, a secret under a nested key or in a URL's
+	// query, or the age secret key of a backup.
 	secretValue = regexp.MustCompile(`(?i)://[^/]*@|(password|secret|token)[\w-]*(=|":)|AGE-SECRET-KEY`)
 )
 
@@ -41,7 +43,8 @@ func Secret(key, value string) bool {
 	return secretKey.MatchString(key) || secretValue.MatchString(value)
 }
 
-// Change is a key whose value differs between two troupe.yaml. A value is "" if the key is missing.
+// Change is a setting whose value differs between two versions of troupe.yaml. Old or New is "" if that version lacks
+// the setting.
 type Change struct{ Key, Old, New string }
 
 func (s Settings) changesTo(next Settings) (changes []Change) {
