@@ -1,4 +1,4 @@
-// Package quotas reads the quotas of a cluster, and estimates what a write takes of them.
+// Package quotas reads the quotas of a cluster, and estimates how much of a quota a write uses.
 package quotas
 
 import (
@@ -18,25 +18,27 @@ import (
 )
 
 const (
-	// grace is how long the other endpoints have once one has answered.
+	// grace is how long Read waits for the remaining endpoints after the first one has responded.
 	grace = 500 * time.Millisecond
 
-	// recordOverhead is what a stored revision has beyond its key and value. Its page needs elementOverhead more.
+	// recordOverhead is the number of bytes that a stored revision needs in addition to its key and value. elementOverhead
+	// is what the record needs on top of that in its bbolt page.
 	recordOverhead  = 40
 	elementOverhead = 24
-	// bbolt puts at least two records on a leaf, and more while they fit into pageFillBytes.
+	// bbolt puts at least two records on a leaf page, and adds more as long as they fit into pageFillBytes.
 	pageBytes     = 4096
 	pageFillBytes = pageBytes * 9 / 10
 )
 
 // Quota is a limit on one member, in bytes.
 type Quota struct {
-	// Prefix is empty for the quota of the database, whose free pages do not count as used.
+	// Prefix is the key prefix that the quota limits. It is empty for the quota of the whole database, in which case Used
+	// does not include free pages.
 	Prefix      string
 	Limit, Used int64
 }
 
-// Cost estimates how much of the quota a write takes.
+// Cost estimates how many bytes of the quota a write of this key and value size uses.
 func (q Quota) Cost(key string, valueBytes int) int64 {
 	record := int64(len(key) + valueBytes + recordOverhead)
 	if !strings.HasPrefix(key, q.Prefix) {
@@ -51,8 +53,9 @@ func (q Quota) Cost(key string, valueBytes int) int64 {
 	return pages * pageBytes / perLeaf
 }
 
-// Read returns the quotas that the endpoints tell. It asks in two ways, because the metrics may be on another port,
-// and the status lacks the prefixes and, on etcd 3.5, the database's quota.
+// Read returns the quotas that the endpoints report. It uses both the Status call and the /metrics page, because
+// neither is enough. The metrics may be served on another port. Status lacks the prefix quotas and, on etcd 3.5, the
+// database's quota too.
 func Read(ctx context.Context, e *cli.Env, client *clientv3.Client) []Quota {
 	ctx, cancel := e.Timeout(ctx)
 	defer cancel()
