@@ -34,7 +34,7 @@ func Command(e *cli.Env) *cobra.Command {
 	return cmd
 }
 
-// source holds the flags that name a backup.
+// source holds the flags that locate a continuous backup.
 type source struct {
 	url, credentialsFile, chain string
 	identityFiles               []string
@@ -58,12 +58,12 @@ func (s *source) addFlags(cmd *cobra.Command) {
 	cli.CompleteFlag(cmd, "chain")
 }
 
-// session is an opened backup.
+// session is a continuous backup that has been opened for reading.
 type session struct {
 	replay.Replayer
 	chains []*continuous.Chain
 	bar    cli.ProgressBar
-	// all includes the chains that --chain hides.
+	// all holds every chain of the backup, including the chains that --chain excludes.
 	all []*continuous.Chain
 }
 
@@ -81,7 +81,7 @@ func (s *source) backup() (a continuous.Backup, _ error) {
 		files = []string{os.Getenv(identityVariable)}
 	}
 	for _, file := range files {
-		if file == "" { // a script's unset variable
+		if file == "" { // for example, from an unset variable in a script
 			continue
 		}
 		if strings.HasPrefix(strings.ToUpper(file), "AGE-SECRET-KEY-") {
@@ -96,12 +96,12 @@ func (s *source) backup() (a continuous.Backup, _ error) {
 	return a, nil
 }
 
-// open describes the whole backup.
+// open opens the backup, and lists all of its chains in full.
 func (s *source) open(ctx context.Context, e *cli.Env) (*session, error) {
 	return s.openWith(e, func(a continuous.Backup) ([]*continuous.Chain, error) { return a.Chains(ctx) })
 }
 
-// openFor describes as much of it as a target needs.
+// openFor opens the backup, and lists only as much of it as is needed to restore the target t.
 func (s *source) openFor(ctx context.Context, e *cli.Env, t replay.Target) (*session, error) {
 	return s.openWith(e, func(a continuous.Backup) ([]*continuous.Chain, error) { return replay.ChainsFor(ctx, a, t) })
 }
@@ -139,7 +139,7 @@ func (s *source) openWith(e *cli.Env, list func(continuous.Backup) ([]*continuou
 	return &session{replay.Replayer{Backup: a, Phase: bar.Phase, Warn: warn}, chains, bar, all}, nil
 }
 
-// scratch is the directory for a database that is not kept.
+// scratch is the value of --temp-dir: the directory in which a temporary database is created.
 type scratch string
 
 func (s *scratch) addFlag(cmd *cobra.Command) {
@@ -148,14 +148,15 @@ func (s *scratch) addFlag(cmd *cobra.Command) {
 	cobra.CheckErr(cmd.MarkFlagDirname("temp-dir"))
 }
 
-// use calls f with the path for a database, and removes that afterwards. A closed pipe is no error.
+// use calls f with a path for a temporary database, and removes the database afterwards. If f returns errOutputClosed,
+// because the reader of a pipe has exited, use treats that as success.
 func (s scratch) use(ctx context.Context, f func(database string) error) error {
 	dir, err := os.MkdirTemp(string(s), "troupectl-backup-")
 	if err != nil {
 		return fmt.Errorf("%w; choose another --temp-dir", err)
 	}
 	defer removeOnSignal(dir)()
-	// f may be blocked in a write to a pager.
+	// Remove the directory as soon as ctx ends, because f may be blocked in a write to a pager and not return.
 	defer context.AfterFunc(ctx, func() { _ = os.RemoveAll(dir) })()
 	if err = f(filepath.Join(dir, "db")); errors.Is(err, errOutputClosed) {
 		err = nil
@@ -165,7 +166,8 @@ func (s scratch) use(ctx context.Context, f func(database string) error) error {
 
 var errOutputClosed = errors.New("the output was closed")
 
-// written tells a closed output from other errors of a write, and from a broken connection to the store.
+// written converts an EPIPE from a write to the output into errOutputClosed. Callers can then tell a closed output from
+// other write errors, and from a broken connection to the object store.
 func written(err error) error {
 	if errors.Is(err, syscall.EPIPE) {
 		return errOutputClosed

@@ -14,7 +14,7 @@ import (
 	"troupe/proto/backuphealth"
 )
 
-// baseTimeout replaces the default --command-timeout: the base of a large database may take an hour.
+// baseTimeout replaces the default --command-timeout, because a base backup of a large database may take an hour.
 const baseTimeout = 2 * time.Hour
 
 func baseCommand(e *cli.Env) *cobra.Command {
@@ -45,7 +45,7 @@ func baseCommand(e *cli.Env) *cobra.Command {
 }
 
 func takeBase(ctx context.Context, e *cli.Env, endpoint string) (base backuphealth.Base, err error) {
-	// A quick answer shows that the member is worth the long wait.
+	// First check with a quick request that the member responds, before waiting for up to baseTimeout.
 	if _, err := e.Get(ctx, endpoint, backuphealth.StatusPath); err != nil {
 		return base, err
 	}

@@ -16,7 +16,7 @@ import (
 	"troupe/proto"
 )
 
-// bound holds the flags that name a moment: --to-* or --from-*.
+// bound holds the flags that select a restore point: either the --to-* flags or the --from-* flags.
 type bound struct {
 	side, time string
 	revision   int64
@@ -32,7 +32,7 @@ func (b *bound) addFlags(cmd *cobra.Command, side, timeUsage, revisionUsage stri
 	cli.CompleteFlag(cmd, side+"-revision")
 }
 
-// addTargetFlags adds the flags for the moment to restore.
+// addTargetFlags adds --to-time, --to-revision and --to-index, which select the restore point.
 func (b *bound) addTargetFlags(cmd *cobra.Command) {
 	b.addFlags(cmd, "to", "Stop at this time", "Stop at the last moment that had this revision")
 	cmd.Flags().Uint64Var(&b.index, "to-index", 0, "Stop after this raft entry, to repeat another restore exactly")
@@ -40,8 +40,10 @@ func (b *bound) addTargetFlags(cmd *cobra.Command) {
 	cli.CompleteFlag(cmd, "to-index")
 }
 
-// target interprets the flags, and tells how it has understood a time. An empty or zero value, as from a script's unset
-// variable, must not mean the latest moment.
+// target converts the flags to a replay.Target. For a time, it prints to notes how the time was interpreted.
+//
+// A flag with an empty or zero value is an error. Such a value may come from an unset variable in a script, and must
+// not silently select the latest restore point.
 func (b *bound) target(cmd *cobra.Command, notes io.Writer) (t replay.Target, err error) {
 	var given []string
 	for _, kind := range []string{"-time", "-revision", "-index"} {

@@ -16,10 +16,12 @@ import (
 	"troupe/proto"
 )
 
-// EndReader finds out how far the backup of a cluster can be restored. It returns nil if the user has named none.
+// EndReader finds the latest point to which a cluster's continuous backup can be restored. It returns nil if the user
+// has not named a backup.
 type EndReader func(context.Context, proto.ClusterID) (*copies.Backup, error)
 
-// AddRankingFlags adds the flags that name a backup to a command that ranks it among data directories.
+// AddRankingFlags adds the flags that locate a continuous backup to a command that ranks copies of a cluster's data.
+// The command uses the returned EndReader to rank the backup together with the data directories.
 func AddRankingFlags(e *cli.Env, cmd *cobra.Command) EndReader {
 	var src source
 	src.addFlags(cmd)
@@ -46,14 +48,16 @@ func AddRankingFlags(e *cli.Env, cmd *cobra.Command) EndReader {
 	}
 }
 
-// BackupEnd is an EndReader for a command that has no flags for the backup. The two files may be "".
+// BackupEnd does the work of an EndReader for a command that has no backup flags. credentialsFile and identityFile may
+// be "".
 func BackupEnd(ctx context.Context, e *cli.Env, url, credentialsFile, identityFile string, cluster proto.ClusterID,
 ) (*copies.Backup, error) {
 	src := source{url: url, credentialsFile: credentialsFile, identityFiles: []string{identityFile}}
 	return src.end(ctx, e, cluster)
 }
 
-// end describes what a restore of the latest moment gives. cluster is 0 if damage hides it.
+// end describes the data that a restore of the latest restore point would produce. It fails if that restore point
+// belongs to another cluster. cluster is 0 if corruption has made the ID unreadable, which skips that check.
 func (s *source) end(ctx context.Context, e *cli.Env, cluster proto.ClusterID) (*copies.Backup, error) {
 	opened, err := s.openFor(ctx, e, replay.Target{})
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 // exportKeysPerWrite is how many keys are printed together.
 const exportKeysPerWrite = 64
 
-// exported is a line of `export -w json`, and of the input of import.
+// exported is one line of the output of `backup export -w json`, which is also the input of `backup import`.
 type exported struct {
 	Key            []byte `json:"key"`
 	Value          []byte `json:"value"`

@@ -17,14 +17,14 @@ import (
 	"troupe/proto/bytesize"
 )
 
-// fileExporter is one run of export.
+// fileExporter holds the state of one run of `troupectl export`.
 type fileExporter struct {
 	env                           *cli.Env
 	prefix                        string
 	revision                      int64
 	includeSecrets, includeLeased bool
 
-	// These count the keys in the file, and those that are left out.
+	// exported counts the keys in the file. secrets, leased and locks count the keys that were left out, by reason.
 	exported, secrets, leased, locks int
 	// bytes is the size of the file.
 	bytes int
@@ -98,7 +98,8 @@ func (ex *fileExporter) printPages(ctx context.Context, pages *pager.Pager) erro
 	return nil
 }
 
-// printPair has no flag for locks. A file has no leases, so nothing would ever release an imported one.
+// printPair prints one key, or counts it as left out. No flag includes the keys of locks: the file stores no leases, so
+// nothing would ever release an imported lock.
 func (ex *fileExporter) printPair(w io.Writer, pair *mvccpb.KeyValue) {
 	switch key := string(pair.Key); {
 	case ownership.IsLock(key, pair.Lease):

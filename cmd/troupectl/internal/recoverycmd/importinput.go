@@ -9,21 +9,21 @@ import (
 	"slices"
 )
 
-// importKey is a key to import, and what became of it.
+// importKey is a key to import, together with the result of its import.
 type importKey struct {
 	exported
-	// ttlUnknown says that the key has a lease and comes from get, which prints no TTL.
+	// ttlUnknown is true if the key has a lease and comes from the output of `get`, which contains no TTL.
 	ttlUnknown bool
-	// action is empty until a write has succeeded, has been left out, or has got no answer.
+	// action is the result. It stays empty until the write has succeeded, has been skipped, or has got no response.
 	action action
-	// revision is that of the write. Only `troupectl import` sets it.
+	// revision is the revision at which the key was written. Only `troupectl import` sets it.
 	revision int64
 }
 
-// inputRecord is a JSON value of the input: a line of export, or the response that get prints.
+// inputRecord is one JSON value in the input of an import: a line from `backup export`, or a response printed by `get`.
 type inputRecord struct {
 	exported
-	// Operation is set by `backup log`.
+	// Operation is present only in the output of `backup log`, which import rejects.
 	Operation string `json:"operation"`
 
 	Header json.RawMessage `json:"header"`
@@ -32,17 +32,18 @@ type inputRecord struct {
 	More   bool            `json:"more"`
 }
 
-// importInput is the whole input of import. It is read before the first write, so that a bad one changes nothing.
+// importInput holds the whole input of an import. The input is read completely before the first write, so that invalid
+// input changes nothing.
 type importInput struct {
-	// emptyValues accepts a response of get in which no key has a value.
+	// emptyValues is --allow-empty-values: accept a response from `get` in which no key has a value.
 	emptyValues bool
 
 	keys []importKey
-	// limited says that a response of get lacks keys of its range.
+	// limited is true if a response from `get` was truncated, and so lacks some keys of its range.
 	limited bool
 }
 
-// read leaves the keys sorted, and each once.
+// read parses all records from r into in.keys, which it leaves sorted and free of duplicates.
 func (in *importInput) read(r io.Reader) error {
 	decoder := json.NewDecoder(r)
 	for n := 1; ; n++ {
@@ -69,7 +70,7 @@ func (in *importInput) read(r io.Reader) error {
 
 func (r *inputRecord) check() error {
 	switch {
-	case r.Operation != "": // it has every old value of a key
+	case r.Operation != "": // the output of `backup log` contains every old value of a key
 		return errors.New("it is a change from `backup log`")
 	case r.Header == nil && (len(r.Key) == 0 || r.Value == nil):
 		return errors.New("it lacks a key or a value")
@@ -87,7 +88,8 @@ func (in *importInput) add(r inputRecord) error {
 		return nil
 	case len(r.Kvs) == 0 && r.Count > 0:
 		return errors.New("has a count but no keys, as from `get --count-only` or a filter that no key passes")
-	case len(r.Kvs) > 0 && !in.emptyValues && !slices.ContainsFunc(r.Kvs, hasValue): // get omits an empty value
+	// `get` omits empty values, so a response in which all values are empty looks like one from --keys-only.
+	case len(r.Kvs) > 0 && !in.emptyValues && !slices.ContainsFunc(r.Kvs, hasValue):
 		return errors.New("has no values, as from `get --keys-only`; if they are all empty, add --allow-empty-values")
 	}
 	for _, pair := range r.Kvs {

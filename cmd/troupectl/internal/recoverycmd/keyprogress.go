@@ -7,7 +7,7 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-// progressLineKeys is how many keys lie between two lines of progress in a file or a pipe.
+// progressLineKeys is the number of keys between two progress lines when the output is a file or a pipe.
 const progressLineKeys = 25_000
 
 // keyProgress shows how many keys of a step are done.

@@ -14,7 +14,7 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-// leaseQueriesAtOnce matters where each key has a lease of its own.
+// leaseQueriesAtOnce is the number of concurrent TimeToLive calls. It matters when each key has its own lease.
 const leaseQueriesAtOnce = 16
 
 func checkLeaseTTL(cmd *cobra.Command, ttl time.Duration) error {
@@ -44,13 +44,15 @@ func grantedTTLs(ctx context.Context, e *cli.Env, client clientv3.Lease, leases 
 	return ttls, err
 }
 
-// leaseSuccessors holds a new lease for each one that has ended, so that keys which shared a lease share one again.
+// leaseSuccessors maps each ended lease to the new lease that replaces it, so that keys which shared a lease share a
+// lease again.
 type leaseSuccessors struct {
 	mu         sync.Mutex
 	byOriginal map[int64]clientv3.LeaseID
 }
 
-// get returns the lease that replaces original. It grants one if there is none, or only the ended one.
+// get returns the lease that replaces the lease original. It grants a new lease if there is no replacement yet, or if
+// the replacement is ended, the lease that the caller has found to have ended too.
 func (s *leaseSuccessors) get(ctx context.Context, client clientv3.Lease, original, ttl int64, ended clientv3.LeaseID,
 ) (clientv3.LeaseID, error) {
 	s.mu.Lock()

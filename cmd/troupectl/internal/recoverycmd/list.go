@@ -35,7 +35,8 @@ func listCommand(e *cli.Env) *cobra.Command {
 	return cmd
 }
 
-// report describes the chains. scanMax is as in continuous.ReadRuns.
+// report describes the chains of the backup. scanMax limits how many segment headers are read, as described at
+// continuous.Backup.ReadRuns.
 func (s *session) report(ctx context.Context, scanMax int) (r backupReport, err error) {
 	chronologies := map[*continuous.Chain]continuous.Chronology{}
 	origins := map[*continuous.Chain]continuous.Origin{}
@@ -74,7 +75,8 @@ func (s *session) report(ctx context.Context, scanMax int) (r backupReport, err 
 	return r, nil
 }
 
-// encryption is yes only if no object of the chain is known to hold plaintext, and none was left unread.
+// encryption reports whether a chain is encrypted: "no", "partly", "unchecked" or "yes". It returns "yes" only if no
+// object of the chain is known to hold plaintext, and no segment was left unchecked.
 func (s *session) encryption(ctx context.Context, c *continuous.Chain) (string, error) {
 	var encrypted, plain bool
 	for _, run := range c.Runs {

@@ -18,7 +18,7 @@ import (
 	"troupe/proto"
 )
 
-// logLine has a time, a revision, an operation, a user and a key.
+// logLine is the format of one line of `backup log`: time, revision, operation, user and key.
 const logLine = "%-*s  %8v  %-9s  %-8s  %s\n"
 
 type logFlags struct {
@@ -31,23 +31,25 @@ type logFlags struct {
 	keysMax           int
 }
 
-// logRecord is the change of one key, or one of users, roles or authentication.
+// logRecord is one entry in the output of `backup log`: a change of one key, or a change of users, roles or
+// authentication.
 type logRecord struct {
 	Time      time.Time      `json:"time"`
 	Revision  proto.Revision `json:"revision"`
 	Operation string         `json:"operation"`
 	Key       []byte         `json:"key"`
 	User      string         `json:"user"`
-	// Request is put, delete, txn, auth or lease: a revocation or an expiry.
+	// Request is the kind of request: put, delete, txn, auth, or lease for the revocation or expiry of a lease.
 	Request string `json:"request"`
 	// Lease is the lease that ended.
 	Lease int64 `json:"lease,omitempty"`
-	// Expired is set for an expiry, unless the leader ran etcd or troupe before 0.12. Those revoke it as root.
+	// Expired is true if the lease expired, rather than being revoked by a client. It stays false if the leader ran etcd
+	// or a troupe before 0.12, because those log an expiry as a revocation by root.
 	Expired bool   `json:"expired,omitempty"`
 	Value   []byte `json:"value,omitempty"`
 	// Change describes a request of the kind auth, which has no key.
 	Change string `json:"change,omitempty"`
-	// TimeDoubtful says that the backup cannot vouch for Time.
+	// TimeDoubtful is true if Time is known to be unreliable.
 	TimeDoubtful bool `json:"time_doubtful,omitempty"`
 }
 
@@ -103,7 +105,7 @@ func (o *logFlags) run(cmd *cobra.Command, e *cli.Env, prefix string) error {
 	}
 	defer s.bar.Clear()
 	if !cli.IsTerminal(e.Out) {
-		s.Phase = nil // the bar would run into what a pager or a filter writes
+		s.Phase = nil // no progress bar, because it would mix with the output of a pager or a filter
 	}
 	printed := false
 	return o.temp.use(cmd.Context(), func(database string) error {
@@ -130,7 +132,8 @@ func (o *logFlags) run(cmd *cobra.Command, e *cli.Env, prefix string) error {
 	})
 }
 
-// records returns the keys of a change that are to be shown, and counts the others that match by their kind.
+// records returns the records to print for a change. Unless all is set, it returns at most --keys-per-revision of them,
+// and more counts the remaining matching keys, indexed by event kind (put or delete).
 func (o *logFlags) records(c replay.Change, prefix []byte, all bool) (records []logRecord, more [2]int, err error) {
 	if o.by != "" && c.Author() != o.by {
 		return nil, more, nil

@@ -9,17 +9,18 @@ import (
 	"troupe/proto/bytesize"
 )
 
-// doubtsShownMax bounds the doubts that are printed for a chain. JSON has all.
+// doubtsShownMax is the most ranges of doubtful times that the text output shows for a chain. The JSON output has all
+// of them.
 const doubtsShownMax = 5
 
 type backupReport struct {
 	Chains []chainReport `json:"chains"`
-	// Latest is what a restore without a target gives. LatestError says why there is none.
+	// Latest is the restore point that a restore without a target would use. If it is nil, LatestError gives the reason.
 	Latest      *latestReport `json:"latest"`
 	LatestError string        `json:"latest_error,omitempty"`
-	// Owner is the ID of the cluster that has claimed the backup last. Version 0.4 recorded none.
+	// Owner is the ID of the cluster that has claimed the backup last. troupe 0.4 did not record an owner.
 	Owner string `json:"owner,omitempty"`
-	// OwnerError says why the owner is unknown.
+	// OwnerError is the reason why the owner could not be read.
 	OwnerError string `json:"owner_error,omitempty"`
 }
 
@@ -34,10 +35,10 @@ type chainReport struct {
 	Series  string                `json:"series"`
 	Origin  continuous.OriginKind `json:"origin"`
 	Bytes   int64                 `json:"bytes"`
-	// Encryption is yes, no, partly or unchecked. Encrypted is true for yes.
+	// Encryption is "yes", "no", "partly" or "unchecked". Encrypted is true only for "yes".
 	Encrypted  bool   `json:"encrypted"`
 	Encryption string `json:"encryption"`
-	// Gap says why the chain before this one ended.
+	// Gap is the reason why the previous chain ended.
 	Gap    string        `json:"gap,omitempty"`
 	Spans  []spanReport  `json:"spans"`
 	Faults []string      `json:"faults"`
@@ -52,7 +53,8 @@ type spanReport struct {
 	Bases []continuous.RestorePoint `json:"bases"`
 }
 
-// doubtReport is a stretch of a chain that can be restored by revision, but not by time.
+// doubtReport is a range of a chain whose times are unreliable, so that it can be restored by revision, but not by
+// time.
 type doubtReport struct {
 	From   continuous.RestorePoint `json:"from"`
 	To     continuous.RestorePoint `json:"to"`
@@ -107,7 +109,7 @@ func (r backupReport) printChains(w io.Writer) {
 		for _, s := range c.Spans {
 			rows = append(rows, []string{c.Chain, c.Cluster, c.Series, localTime(s.From.Time), localTime(s.To.Time),
 				fmt.Sprintf("%d-%d", s.From.Revision, s.To.Revision), fmt.Sprint(len(s.Bases)), size, c.Encryption})
-			size = "-" // it is the whole chain's
+			size = "-" // the size covers the whole chain, so only its first row shows it
 		}
 		if len(c.Spans) == 0 {
 			rows = append(rows, []string{c.Chain, c.Cluster, c.Series, "-", "-", "-", "0", size, c.Encryption})

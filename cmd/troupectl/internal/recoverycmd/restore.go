@@ -19,7 +19,8 @@ import (
 	"troupe/storeactor"
 )
 
-// growingFor is how long after its last moment a chain counts as growing. An idle cluster extends it every minute.
+// growingFor is how long after its last restore point a chain is assumed to be still growing. Even an idle cluster
+// extends its chain every minute.
 const growingFor = 2 * time.Minute
 
 type restoreFlags struct {
@@ -131,14 +132,19 @@ func (o *restoreFlags) run(cmd *cobra.Command, e *cli.Env) error {
 	})
 }
 
-// extraBump returns what the default bump lacks to pass every revision in the archive. For example, a cluster that was
-// restored at revision 5 has handed out fencing tokens from 1000000005 on, so a second restore needs a billion more.
+// extraBump returns how much must be added to the default revision bump to get past every revision in the backup. For
+// example, a cluster that was restored at revision 5 has handed out fencing tokens from 1000000005 on. A second restore
+// of revision 5 then needs an extra billion.
 func (s *session) extraBump(r replay.Result) uint64 {
 	return replay.BumpFor(max(0, replay.LastRevision(s.all)-int64(r.RestorePoint.Revision))) - snapshot.DefaultBump
 }
 
-// askForBump refuses to choose an extra bump for one of several members. Once m1 and m2 run and write to the archive,
-// the restore of m3 looks like a second restore of the same moment, and would get another bump and other IDs.
+// askForBump returns the error that asks the operator to choose the revision bump. It is used when one of several
+// members is restored, and the default bump may be too small.
+//
+// The bump cannot be chosen automatically. Suppose m1 and m2 have been restored, and already write to the backup. The
+// restore of m3 then looks like a second restore of the same restore point, so m3 would get a larger bump and other IDs
+// than m1 and m2.
 func askForBump(database, token string, extra uint64) error {
 	restored, err := snapshotfile.RestoredToken(token, database)
 	if err != nil {
@@ -152,7 +158,7 @@ func askForBump(database, token string, extra uint64) error {
 		snapshot.DefaultBump+extra, snapshot.DefaultBump, shellword.Quote(restored))
 }
 
-// warnOfDifferences warns if the same flags could give another member other data.
+// warnOfDifferences warns if restoring another member with the same flags could give that member different data.
 func (s *session) warnOfDifferences(r replay.Result, timeText string) {
 	if _, err := time.Parse(time.RFC3339, timeText); r.Open || timeText != "" && err != nil {
 		s.Warn(fmt.Errorf("all members must start with the same data, and these flags may name another moment later or "+
@@ -176,8 +182,12 @@ func (s *session) warnOfGoingBack(start int64, r replay.Result, remedy string) {
 		bump))
 }
 
-// prepareBump writes into a snapshot's database what its restore cannot know. The floor leaves the revision and the
-// history as they are. But etcdutl does not read it, so a file that needs more than a billion is bumped too.
+// prepareBump records in the database of a new snapshot file how far a later restore of that file must raise the
+// revision. That restore cannot work this out, because it does not see the continuous backup.
+//
+// Normally prepareBump only stores a restore floor, the lowest revision to start at, which leaves the file's revision
+// and history unchanged. But etcdutl ignores the floor. So if the default bump of a billion is not enough, prepareBump
+// also bumps the revision in the file itself.
 func (s *session) prepareBump(database string, r replay.Result) error {
 	if s.extraBump(r) > 0 {
 		behind := replay.LastRevision(s.all) - int64(r.RestorePoint.Revision)

@@ -29,7 +29,7 @@ A deleted key returns to its old lease. If that has ended, the key is skipped, u
 More than --max-txn-ops keys, or more than 1 MiB, take several transactions.
 A plan that does not fit a quota is refused.`
 
-// reverter is one run of revert.
+// reverter holds the flags and the state of one run of `troupectl revert`.
 type reverter struct {
 	env    *cli.Env
 	cmd    *cobra.Command
@@ -103,7 +103,7 @@ func Revert(e *cli.Env) *cobra.Command {
 	return r.cmd
 }
 
-// parse checks the command line, and returns the moment to go back to.
+// parse checks the command line, and returns the revision or time to go back to.
 func (r *reverter) parse(args []string) (replay.Target, error) {
 	timeline := r.historyCommand(args[0])
 	target, err := r.to.target(r.cmd, r.env.Err)
@@ -124,7 +124,8 @@ func (r *reverter) parse(args []string) (replay.Target, error) {
 	case r.keys.namespace != "" && !r.prefix:
 		return target, errors.New("--kubernetes-namespace needs --prefix, as in /registry/ --prefix")
 	}
-	if err := r.display.Check(r.env); err != nil { // first, because it would refuse the --diff that is demanded below
+	// Check the output format first. Otherwise the error below could ask for a --diff that this check then rejects.
+	if err := r.display.Check(r.env); err != nil {
 		return target, err
 	}
 	if r.display.AskedToDecode() && !r.display.Diffs {
@@ -161,7 +162,7 @@ func (r *reverter) run(ctx context.Context, target replay.Target) error {
 	if err := cli.Confirm(ctx, r.env, r.yes, func(w io.Writer) { r.printPlan(w, plan) }); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
-	if len(plan.batches) > 1 { // a killed process could not say it later
+	if len(plan.batches) > 1 { // print the command now, because a killed process could not print it later
 		fmt.Fprintln(r.env.Err, "If this is interrupted, continue with:", r.continueCommand(plan))
 	}
 	written, err := r.write(ctx, plan)

@@ -24,18 +24,22 @@ import (
 	"troupe/proto"
 )
 
-// revert --by writes a key only if the archive proves that every change of it since the target is that user's. The
-// database has no authors, and the archive may lack revisions: those before its first base, in a gap, or after its last
-// segment. For those, the cluster's history tells which keys have changed, and such a key is left alone.
+// This file implements revert --by, which reverts a key only if the continuous backup proves that the named user made
+// every change to that key since the target. The database does not record who made a change, so the backup is the only
+// source of authors.
+//
+// The backup may lack some revisions: those before its first base backup, in a gap, or after its last segment. For
+// those revisions, the cluster's history shows which keys have changed, and the revert leaves these keys alone.
 
-// backupPoll is the pause between two looks at an archive that has not reached the plan's revision.
+// backupPoll is the pause between two checks of whether the backup has reached the revision of the revert's plan.
 const backupPoll = 200 * time.Millisecond
 
 var errAuthorsNeedBackup = errors.New("--by needs the continuous backup, because only that records who has changed " +
 	"a key: name it with --url or TROUPECTL_BACKUP_URL\n  the members' audit logs also name the users; " +
 	"to undo the revisions that they show, use --keep-revisions")
 
-// checkAuthor refuses an empty --by, as from a script's unset variable, which would select everybody's changes.
+// checkAuthor rejects an empty --by, which would select the changes of all users. An empty value may come from an unset
+// variable in a script.
 func checkAuthor(cmd *cobra.Command, user string) error {
 	if cmd.Flags().Changed("by") && user == "" {
 		return errors.New("--by is empty: name a user")
@@ -43,7 +47,7 @@ func checkAuthor(cmd *cobra.Command, user string) error {
 	return nil
 }
 
-// backedUpChange is the last change of a key that the archive has.
+// backedUpChange is the last change of a key that the continuous backup contains.
 type backedUpChange struct {
 	revision  int64
 	deleted   bool
@@ -52,19 +56,20 @@ type backedUpChange struct {
 
 var keySeed = maphash.MakeSeed()
 
-// authorship is what the archive says about the revisions after the target.
+// authorship collects, from the continuous backup, who has changed which keys after the target revision.
 type authorship struct {
 	user     string
 	selected *selection
 	keep     *keptRevisions
 	keys     comparison
 	last     map[*revertKey]backedUpChange
-	// builtOn stands in for revertKey.builtOn of the keys that have come and gone, and that are not in keys. A queue can
-	// have millions of those, so it has only their hashes. A collision can only leave a transaction alone.
+	// builtOn plays the role of revertKey.builtOn for keys that were created and deleted after the target, and so are not
+	// in keys. A queue can produce millions of such keys, so the map holds only their hashes. A hash collision is safe: at
+	// worst, the revert leaves alone a transaction that it could have undone.
 	builtOn map[uint64]struct{}
-	// authors has all users who have changed any key.
+	// authors is the set of users who have changed any key since the target.
 	authors map[string]bool
-	// seen is the last revision so far, and missing has the earlier ones that the archive lacks.
+	// seen is the last revision processed so far. missing holds the ranges of earlier revisions that the backup lacks.
 	seen    int64
 	missing []revisionSpan
 }
@@ -78,14 +83,16 @@ func (a *authorship) add(c replay.Change) error {
 	a.seen = revision
 	a.authors[c.Author()] = true
 	byOthers := c.Author() != a.user
-	// The command that continues a revert keeps that revert's own writes, which must not hold the rest back.
+	// A change at a kept revision does not count as another user building on the key. When an interrupted revert is
+	// continued, its own earlier writes are kept revisions, and they must not block the remaining keys.
 	buildsOn := byOthers && !a.keep.contains(revision)
 	ties := !byOthers && c.Request.GetTxn() != nil && len(c.Events) > 1
 	var changed []*revertKey
 	var outside []byte
 	for _, event := range c.Events {
 		if !a.selected.contains(event.Key) {
-			if !mirror.IsCheckpoint(event.Key) { // each of a mirror's transactions has one, which is no part of the data
+			// Every transaction of a mirror also writes the mirror's checkpoint key, which is not part of the data.
+			if !mirror.IsCheckpoint(event.Key) {
 				outside = event.Key
 			}
 			continue
@@ -115,8 +122,8 @@ func (a *authorship) add(c replay.Change) error {
 	return nil
 }
 
-// addTransient adds a key that exists neither at the target nor now. Such a key is never written, but it can connect
-// two transactions, or hold one back.
+// addTransient adds a key that exists neither at the target nor now. The revert never writes such a key. But the key
+// can join two transactions into one group, or keep a transaction from being undone.
 func (a *authorship) addTransient(key []byte) *revertKey {
 	k := &revertKey{key: string(key), sameValue: true}
 	_, k.builtOn = a.builtOn[maphash.Bytes(keySeed, key)]
@@ -130,7 +137,7 @@ func (a *authorship) skipTo(revision int64) {
 	}
 }
 
-// explains reports whether the archived changes of a key lead to its present state.
+// explains reports whether the changes of k that the backup contains lead to the key's present state in the cluster.
 func (a *authorship) explains(k *revertKey, target int64) bool {
 	last, changed := a.last[k]
 	switch {
@@ -170,8 +177,9 @@ func (r *reverter) markAuthors(ctx context.Context, cluster proto.ClusterID, pla
 	return r.checkUser(ctx, a.authors)
 }
 
-// checkUser refuses a misspelled --by, for which the plan is empty. A user who has been deleted since is still among
-// the authors.
+// checkUser detects a misspelled --by, which would only produce an empty plan. It returns an error if the user neither
+// is among authors nor exists in the cluster. A user who has made changes and was deleted later is still among authors,
+// and so is accepted.
 func (r *reverter) checkUser(ctx context.Context, authors map[string]bool) error {
 	if authors[r.by] {
 		return nil
@@ -184,11 +192,11 @@ func (r *reverter) checkUser(ctx context.Context, authors map[string]bool) error
 	if _, err := r.client.UserGet(cli.ExpectDenial(ctx), r.by); errors.Is(err, rpctypes.ErrUserNotFound) {
 		return errors.New("the cluster has no such user, and " + known)
 	}
-	fmt.Fprintln(r.env.Err, "Warning:", known) // also if only root could find out
+	fmt.Fprintln(r.env.Err, "Warning:", known) // also reached if only root may check whether the user exists
 	return nil
 }
 
-// readAuthors visits the archived changes between the target and the plan's revision.
+// readAuthors calls visit for each change in the backup after the target revision, up to the plan's revision.
 func (r *reverter) readAuthors(ctx context.Context, cluster proto.ClusterID, plan *revertPlan,
 	visit func(replay.Change) error,
 ) error {
@@ -202,8 +210,9 @@ func (r *reverter) readAuthors(ctx context.Context, cluster proto.ClusterID, pla
 	return r.temp.use(ctx, func(database string) error { return s.Changes(ctx, s.chains, first, last, database, visit) })
 }
 
-// awaitBackup opens the cluster's chains, and returns their last revision. The members upload every few seconds, so it
-// waits for the given revision, for at most --command-timeout.
+// awaitBackup opens the chains that this cluster has written to the backup, and returns their last revision. The
+// members upload only every few seconds, so awaitBackup waits until the backup has reached revision, for at most
+// --command-timeout.
 func (r *reverter) awaitBackup(ctx context.Context, cluster proto.ClusterID, revision int64) (*session, int64, error) {
 	deadline := time.Now().Add(r.env.CommandTimeout())
 	for {
@@ -232,8 +241,9 @@ func (r *reverter) awaitBackup(ctx context.Context, cluster proto.ClusterID, rev
 	}
 }
 
-// markUnarchived marks the keys that have changed in a span. If that is compacted, any key may have, unless it exists
-// and is older.
+// markUnarchived sets revertKey.unarchived for the keys that have changed within span, a range of revisions that the
+// backup lacks. It reads the changes from the cluster's history. If that history is compacted, it marks every key
+// except those that exist and were last written before span.
 func (r *reverter) markUnarchived(ctx context.Context, keys comparison, span revisionSpan) error {
 	key, end := r.keys.bounds(r.keys.names[0])
 	compacted, err := kv.Events(ctx, r.env, r.client, key, end, span.first, span.last, func(event *clientv3.Event) {
@@ -242,7 +252,8 @@ func (r *reverter) markUnarchived(ctx context.Context, keys comparison, span rev
 		}
 	})
 	if err == nil && compacted == 0 {
-		// A watch may begin at the very revision of a compaction, whose deletions older releases of etcd drop.
+		// The watch succeeds even if it starts exactly at the compacted revision, but older etcd releases drop the deletions
+		// of that revision. So check that the revision before the span can still be read.
 		_, err = r.get(ctx, key, clientv3.WithCountOnly(), clientv3.WithRev(span.first-1))
 	}
 	if compacted == 0 && !errors.Is(err, rpctypes.ErrCompacted) {

@@ -12,14 +12,16 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-// unrepeatedFlags are left out of a printed command: secrets, the moment, and what was allowed for another plan.
+// unrepeatedFlags are not copied from the user's command line into a suggested command. They hold secrets, select the
+// target, or grant permissions that were meant for a different plan.
 var unrepeatedFlags = []string{
 	"password", "auth-jwt-token", "to-revision", "to-time", "keep-after", "keep-revisions", "chain", "yes",
 	"dry-run", "ignore-quota", "include-leased", "include-locks", "by",
 }
 
-// continueCommand finishes a plan. Unlike the user's own command, it keeps what clients have written since the plan,
-// and has no relative time that would mean a later moment.
+// continueCommand returns the command line that finishes an interrupted revert. It differs from the user's own command
+// in two ways. It keeps what clients have written since the plan was made. And it names the target by revision, because
+// a relative time would mean a later point when the command is run again.
 func (r *reverter) continueCommand(plan *revertPlan) string {
 	keep := keptRevisions{cmp.Or(r.keep.after, plan.from), r.keep.spans}
 	if r.by == "" {
@@ -28,7 +30,8 @@ func (r *reverter) continueCommand(plan *revertPlan) string {
 	return r.command(plan.to, keep, r.leaseOptions, "--by="+shellword.Quote(r.by))
 }
 
-// undoCommand reverts the acknowledged transactions, and no other client's write. It is empty if there are none.
+// undoCommand returns the command line that undoes the revert's acknowledged transactions, and keeps the writes of all
+// other clients. It returns "" if no transaction was acknowledged.
 func (r *reverter) undoCommand(plan *revertPlan, writes revertWrites) string {
 	if len(writes.revisions) == 0 {
 		return ""
@@ -37,7 +40,8 @@ func (r *reverter) undoCommand(plan *revertPlan, writes revertWrites) string {
 	return r.command(origin{revision: own[0] - 1}, keepAllBut(own), plan.undoOptions())
 }
 
-// command returns a revert of the same keys on the same cluster. cli.Env has already cut any password from --user.
+// command returns a revert command line for the same keys and the same cluster, with the given target and options. It
+// contains no password, because cli.Env has already removed any password from --user.
 func (r *reverter) command(to origin, keep keptRevisions, o leaseOptions, flags ...string) string {
 	r.cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if r.env.Connects(f) || f.Changed && !slices.Contains(unrepeatedFlags, f.Name) {
@@ -60,7 +64,8 @@ func (r *reverter) command(to origin, keep keptRevisions, o leaseOptions, flags 
 	return keyCommand("revert", r.keys.names[0], append(flags, keep.flags()...))
 }
 
-// historyCommand lists the changes of the keys that the user has named.
+// historyCommand returns the `troupectl history` command line that lists the changes of the keys that the user has
+// named.
 func (r *reverter) historyCommand(key string) string {
 	flags := []string{"--keys-only"}
 	r.cmd.Flags().Visit(func(f *pflag.Flag) {

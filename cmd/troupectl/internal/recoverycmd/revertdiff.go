@@ -10,8 +10,8 @@ import (
 	"troupe/cmd/troupectl/internal/values"
 )
 
-// addDiffs compares the values of the keys that the plan writes. It reads the present ones again, because the plan has
-// only their hashes.
+// addDiffs fills plan.diffs with the change of value for each key that the plan writes. It reads the present values
+// from the cluster again, because the plan holds only their hashes.
 func (r *reverter) addDiffs(ctx context.Context, plan *revertPlan) error {
 	written := pending(plan.keys)
 	present := map[string][]byte{}
@@ -53,7 +53,7 @@ func (r *reverter) printKeys(w io.Writer, keys []keyAction, diffs map[string]str
 	printActions(r.env, w, keys[first:])
 }
 
-// warningLine returns the line that a plan has below a key's diff, or "" for no warning.
+// warningLine formats a warning as the line that is printed below a key's diff. It returns "" for an empty warning.
 func warningLine(warning string) string {
 	if warning == "" {
 		return ""

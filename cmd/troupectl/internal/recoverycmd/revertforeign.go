@@ -14,7 +14,8 @@ import (
 	"troupe/proto"
 )
 
-// allowForeign refuses the keys of another cluster, or warns of them if --chain has asked for them.
+// allowForeign handles a backup that belongs to another cluster, as described by problem. It returns an error unless
+// the user has chosen the chain with --chain, in which case it only prints a warning.
 func (r *reverter) allowForeign(problem, chain string) error {
 	if r.backup.chain == "" {
 		return fmt.Errorf("%s\n  check --url and its variable; only if those keys are to replace this cluster's, "+
@@ -24,7 +25,8 @@ func (r *reverter) allowForeign(problem, chain string) error {
 	return nil
 }
 
-// withChainWarning completes an error that may offer --chain.
+// withChainWarning extends an error that may suggest --chain. It names the chains that belong to other clusters, and
+// warns that --chain accepts those too.
 func withChainWarning(err error, chains []*continuous.Chain, cluster proto.ClusterID) error {
 	for _, c := range chains {
 		if c.Cluster() != cluster.String() {
@@ -34,7 +36,7 @@ func withChainWarning(err error, chains []*continuous.Chain, cluster proto.Clust
 	return fmt.Errorf("%w\n  --chain accepts a chain whichever cluster wrote it, so try it with --dry-run first", err)
 }
 
-// keysDigest sums up keys with their values and revisions.
+// keysDigest is an order-independent checksum of a set of keys, with their values and modification revisions.
 type keysDigest uint64
 
 func (d *keysDigest) add(kv *mvccpb.KeyValue) {
@@ -42,8 +44,9 @@ func (d *keysDigest) add(kv *mvccpb.KeyValue) {
 	*d += keysDigest(crc32.Update(sum, crc32.IEEETable, kv.Value))
 }
 
-// checkTimeline compares the backup's keys with what the cluster knows of the same revision. The ID is not enough,
-// because clusters that were started with the same flags share it.
+// checkTimeline checks that the keys read from the backup belong to this cluster's timeline, by comparing them with the
+// cluster's own keys at the same revision. Comparing cluster IDs is not enough, because clusters that were bootstrapped
+// with the same flags have the same ID.
 func (r *reverter) checkTimeline(ctx context.Context, plan *revertPlan, keys comparison) error {
 	to := plan.to
 	if to.chain == "" || to.foreign {
@@ -66,7 +69,8 @@ func (r *reverter) checkTimeline(ctx context.Context, plan *revertPlan, keys com
 		"with the same ID, or from before a restore", to.revision), to.chain)
 }
 
-// unchangedOnesAgree reports whether the target has each key that was last written by its revision.
+// unchangedOnesAgree reports whether every present key that was last written at or before the revision target has the
+// same value in the target's data.
 func (c comparison) unchangedOnesAgree(target int64) bool {
 	for _, k := range c {
 		if k.modRevision != 0 && k.modRevision <= target && !k.sameValue {

@@ -5,21 +5,24 @@ import (
 	"slices"
 )
 
-// revert --by keeps or undoes a transaction whole. Say that shop has moved 10 from account a to b, and that bank has
-// since added 5 to b. Then b stays, because it has a change of somebody else. If a went back alone, the 10 would exist
-// twice.
+// This file makes revert --by keep or undo each transaction as a whole. Suppose the user shop has moved 10 from account
+// a to account b, and the user bank has since added 5 to b. revert --by shop leaves b alone, because another user has
+// changed it. If a were reverted alone, the 10 would exist twice. So a is left alone too.
 //
-// A key goes back to the target in one write, which undoes all its transactions. So those that share a key stand or
-// fall together, and their keys form a group.
+// A key returns to its state at the target in a single write, which undoes all transactions that have changed the key.
+// Transactions that share a key must therefore be undone together or not at all. Their keys form a keyGroup.
 
-// keyGroup is the selected keys that one user's transactions connect.
+// keyGroup is a set of selected keys that must be reverted together, because transactions of the --by user connect
+// them.
 type keyGroup struct {
 	keys []*revertKey
-	// outside is a key that one of those transactions has changed, and that is not selected. It is empty if there is none.
+	// outside is a key that one of the group's transactions has changed, but that the revert has not selected. It is empty
+	// if there is no such key.
 	outside string
 }
 
-// tie puts the selected keys of a transaction, of which there is at least one, into one group.
+// tie merges the selected keys of one transaction, and the groups that they already belong to, into one group. keys
+// must not be empty. outside is an unselected key of the transaction, or "".
 func tie(keys []*revertKey, outside string) {
 	whole := &keyGroup{outside: outside}
 	for _, k := range keys {
@@ -42,10 +45,12 @@ func tie(keys []*revertKey, outside string) {
 	}
 }
 
-// holdsBack reports whether the key keeps the rest of its group from going back.
+// holdsBack reports whether the key prevents the rest of its group from being reverted. That is so if the plan leaves
+// the key alone although it differs from the target.
 //
-// So does one that is as it was at the target, if others have made it so. For example, shop has moved a job from todo
-// to running, and a worker has finished and deleted it. Putting it back into todo would run it twice.
+// A key that equals the target also blocks its group if another user may have brought it back to that state. For
+// example, the user shop has moved a job from the key todo to the key running, and a worker has finished the job and
+// deleted running. Restoring todo would run the job twice.
 func (k *revertKey) holdsBack() bool {
 	if k.planned == "" {
 		return k.builtOn || k.unarchived && !k.changedLater
@@ -53,7 +58,7 @@ func (k *revertKey) holdsBack() bool {
 	return !k.planned.writes()
 }
 
-// keepGroupsWhole takes the groups out of the plan that cannot go back entirely.
+// keepGroupsWhole cancels the planned writes of every group that cannot be reverted completely.
 func (p *revertPlan) keepGroupsWhole() {
 	held := map[*keyGroup]bool{}
 	for _, k := range p.keys {
@@ -75,7 +80,7 @@ func (p *revertPlan) keepGroupsWhole() {
 	}
 }
 
-// byGroup moves the keys of each group next to its first.
+// byGroup reorders keys so that the keys of each group directly follow the group's first key.
 func byGroup(keys []*revertKey) []*revertKey {
 	place := make(map[*revertKey]int, len(keys))
 	first := map[*keyGroup]int{}
@@ -89,8 +94,10 @@ func byGroup(keys []*revertKey) []*revertKey {
 	return keys
 }
 
-// cutBetweenGroups moves a cut before keys[at] back to the beginning of that key's group, or else on to the group's
-// end if that is at most limit. Only a group that fills all the room is divided.
+// cutBetweenGroups adjusts at, the index at which keys is split into two transactions, so that no group is split. It
+// moves the cut back to the start of the group of keys[at]. If that group starts at index 0, it instead moves the cut
+// forward to the group's end, provided that is at most limit. So a group is split only if it fills the whole
+// transaction.
 func cutBetweenGroups(keys []*revertKey, at, limit int) int {
 	if at == len(keys) || keys[at].group == nil {
 		return at
@@ -107,7 +114,8 @@ func cutBetweenGroups(keys []*revertKey, at, limit int) int {
 	return at
 }
 
-// dropBrokenGroups leaves alone the rest of each group in a batch of which a key has turned out to stay.
+// dropBrokenGroups handles keys in batch that turned out not to be revertible. It cancels the pending writes of the
+// other keys in the batch that belong to the same groups.
 func dropBrokenGroups(batch []*revertKey) {
 	broken := map[*keyGroup]bool{}
 	for _, k := range batch {
@@ -122,8 +130,8 @@ func dropBrokenGroups(batch []*revertKey) {
 
 func (k *revertKey) stays() bool { return k.outcome != "" && !k.outcome.writes() }
 
-// halfUndone returns a key that has stayed although others of its group went back, or nil. That can happen only to a
-// group that took several transactions.
+// halfUndone returns a key that was not reverted although other keys of its group were, or nil if there is none. This
+// can happen only to a group that needed several transactions.
 func (p *revertPlan) halfUndone() *revertKey {
 	written := map[*keyGroup]bool{}
 	for _, k := range p.keys {

@@ -15,10 +15,11 @@ import (
 	"troupe/proto"
 )
 
-// spansPerFlag keeps a printed --keep-revisions below Linux's limit of 128 KiB for one argument.
+// spansPerFlag is the most ranges in one printed --keep-revisions flag. It keeps the flag below Linux's limit of 128
+// KiB for one argument.
 const spansPerFlag = 1000
 
-// revisionSpan includes both ends.
+// revisionSpan is a range of revisions that includes both first and last.
 type revisionSpan struct{ first, last int64 }
 
 func (s revisionSpan) String() string {
@@ -28,15 +29,17 @@ func (s revisionSpan) String() string {
 	return fmt.Sprintf("%d-%d", s.first, s.last)
 }
 
-// keptRevisions holds --keep-after and --keep-revisions. A revert leaves alone a key whose last change is among them.
+// keptRevisions holds the revisions that --keep-after and --keep-revisions select. A revert leaves a key alone if its
+// last change was at one of these revisions.
 type keptRevisions struct {
-	// after is 0 without the flag.
+	// after is the value of --keep-after, or 0 if that flag was not given.
 	after int64
-	// spans ascend, and do not overlap.
+	// spans are the ranges of --keep-revisions. They are in ascending order, and do not overlap.
 	spans []revisionSpan
 }
 
-// keepAllBut keeps the revisions between and after some sorted ones. For a revert's own, those are other clients'.
+// keepAllBut returns keptRevisions that contain every revision after own[0], except those in own, which must be sorted.
+// If own holds the revisions that a revert has written, the result covers the writes of all other clients.
 func keepAllBut(own []int64) keptRevisions {
 	kept := keptRevisions{after: own[0]}
 	for _, revision := range own[1:] {
@@ -97,8 +100,11 @@ func (k *keptRevisions) flags() (flags []string) {
 	return flags
 }
 
-// markKept marks the keys whose last change is to be kept. A missing key has no revision, so the history must tell when
-// it was deleted. Where that is compacted, the backup still shows whether the key existed at --keep-after.
+// markKept sets changedLater on the keys whose last change was at a kept revision.
+//
+// A deleted key has no modification revision, so markKept reads the revisions of the deletions from the cluster's
+// history. If that history is compacted, the backup can still show whether the key existed at the revision of
+// --keep-after, in which case it was deleted later.
 func (r *reverter) markKept(ctx context.Context, cluster proto.ClusterID, keys comparison, now int64) error {
 	if r.keep.after > now {
 		return fmt.Errorf("--keep-after=%d is a future revision: the cluster has %d", r.keep.after, now)

@@ -17,9 +17,11 @@ import (
 // revertKey is a key that exists now or existed at the target.
 type revertKey struct {
 	key string
-	// modRevision guards the write. It is 0 if the key does not exist now.
+	// modRevision is the key's present modification revision, or 0 if the key does not exist now. The revert writes the
+	// key only if this is still its revision.
 	modRevision int64
-	// lease and valueHash describe the key as it is now. Only the values that may be written stay in memory.
+	// lease and valueHash describe the key as it is now. The present value is only hashed, so that memory holds no values
+	// other than those that the revert may write.
 	lease     int64
 	valueHash [sha256.Size]byte
 
@@ -28,42 +30,47 @@ type revertKey struct {
 	oldValue                          string
 	oldLease                          int64
 
-	// changedLater says that the key was last written or deleted at one of the keptRevisions.
+	// changedLater is true if the key was last written or deleted at one of the keptRevisions.
 	changedLater bool
-	// With --by, byOthers says that a change since the target is not that user's, and unarchived that one may be missing
-	// from the backup.
+	// byOthers and unarchived are set only with --by. byOthers is true if another user has changed the key since the
+	// target. unarchived is true if the backup may lack a change of the key, so that its author is unknown.
 	byOthers, unarchived bool
-	// builtOn says so of a change that is not among the keptRevisions.
+	// builtOn is true if a user other than the --by user has changed the key at a revision that is not among the
+	// keptRevisions.
 	builtOn bool
-	// group is nil unless the key was written together with others, by the user of --by.
+	// group is nil unless the --by user has written the key in one transaction with other keys.
 	group *keyGroup
 
-	// planned is what the plan says. outcome stays empty until the cluster has answered, if the plan has a write.
+	// planned is the action that the plan has chosen, and outcome is what actually happened. For a planned write, outcome
+	// stays empty until the cluster has responded.
 	planned, outcome action
-	// unanswered says that the key's write may have taken effect, although it has no outcome.
+	// unanswered is true if the key's write got no definite response. The write may have taken effect, although outcome is
+	// empty.
 	unanswered bool
-	// newLease is the lease to write: oldLease, or its successor.
+	// newLease is the lease to attach when the key is written: oldLease, or the lease that replaces it.
 	newLease int64
 }
 
-// revertPlan says how the keys of one revision become those of the target.
+// revertPlan describes the changes that turn the keys at the revision from into the keys at the target.
 type revertPlan struct {
 	from int64
 	to   origin
-	// keys are those that differ, in order.
+	// keys holds the keys that differ from the target, sorted by name.
 	keys []*revertKey
-	// batches has the keys to write, by transaction.
+	// batches holds the keys to write, with one slice for each transaction.
 	batches [][]*revertKey
-	// diffs has the output of --diff, by key. warned counts those with a warning.
+	// diffs holds the output of --diff for each key. warned counts the diffs that contain a warning.
 	diffs  map[string]string
 	warned int
-	// outside is an example of the keys that make others actionPartial.
+	// outside is one example of an unselected key that has caused selected keys of the same transaction to be left alone
+	// with actionPartial.
 	outside string
-	// placed is 0 unless the target comes from the members' notes of times.
+	// placed is the revision that placeTime has found for --to-time without a backup. Otherwise it is 0.
 	placed int64
 }
 
-// comparison collects the states of each key. The present ones must be added first.
+// comparison collects the present state and the target state of each key, by name. All calls of addPresent must come
+// before the calls of addPast.
 type comparison map[string]*revertKey
 
 func (c comparison) addPresent(kv *mvccpb.KeyValue) {
@@ -86,7 +93,8 @@ func (c comparison) addPast(kv *mvccpb.KeyValue) {
 	}
 }
 
-// plan reads the keys of the present and of the target. It writes nothing.
+// plan reads the keys as they are now and as they were at the target, and decides what to do with each. It writes
+// nothing.
 func (r *reverter) plan(ctx context.Context, target replay.Target) (_ *revertPlan, err error) {
 	plan := &revertPlan{}
 	if target.Revision == 0 && r.backup.location() == "" {
@@ -108,7 +116,7 @@ func (r *reverter) plan(ctx context.Context, target replay.Target) (_ *revertPla
 		return nil, err
 	}
 	readTarget := r.readPast
-	if r.backup.chain != "" { // its revisions need not be this cluster's
+	if r.backup.chain != "" { // the chain may be another cluster's, so do not read this cluster's history
 		readTarget = r.readBackup
 	}
 	plan.to, err = readTarget(ctx, cluster, target, keys.addPast)

@@ -15,19 +15,20 @@ import (
 	"troupe/proto"
 )
 
-// origin says from where the keys of a moment were read.
+// origin describes where the keys of the revert's target were read from.
 type origin struct {
 	revision int64
-	// chain is empty for the cluster's history.
+	// chain is the name of the backup's chain, or empty if the keys came from the cluster's history.
 	chain string
-	// foreign means that the chain has another cluster's ID.
+	// foreign is true if the chain was written by a cluster with another ID.
 	foreign bool
-	// digest is that of the keys which were read from the chain.
+	// digest is the checksum of the keys that were read from the chain.
 	digest keysDigest
 }
 
-// readPast visits the selected keys of a moment. It takes them from the history if it can, and else from the backup.
-// If a compaction overtakes the reading, the first keys are visited twice.
+// readPast calls visit for the selected keys as they were at the target t. It reads them from the cluster's history if
+// possible, and otherwise from the backup. If a compaction removes the revision in the middle of the read, readPast
+// starts again from the backup, so the first keys are visited twice.
 func (r *reverter) readPast(ctx context.Context, cluster proto.ClusterID, t replay.Target, visit func(*mvccpb.KeyValue),
 ) (origin, error) {
 	if t.Revision == 0 {
@@ -70,8 +71,9 @@ func (r *reverter) get(ctx context.Context, key []byte, o ...clientv3.OpOption) 
 	return r.client.Get(ctx, string(key), o...)
 }
 
-// readBackup refuses the chain of another cluster unless --chain names it. With a stale variable, the plan
-// would replace all keys with those of that cluster.
+// readBackup calls visit for the selected keys as the backup has them at the target t. It rejects a chain of another
+// cluster unless --chain names that chain. Otherwise a stale TROUPECTL_BACKUP_URL could make the revert replace all
+// keys with those of the other cluster.
 func (r *reverter) readBackup(ctx context.Context, cluster proto.ClusterID, t replay.Target,
 	visit func(*mvccpb.KeyValue),
 ) (origin, error) {

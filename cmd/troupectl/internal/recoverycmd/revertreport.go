@@ -8,19 +8,21 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-// revertReport is the output of `revert -w json`. In a dry run it says what would happen.
+// revertReport is the output of `revert -w json`. In a dry run, it describes what would happen.
 type revertReport struct {
-	// Written includes the deleted keys.
+	// The embedded field Written also counts the keys that the revert has deleted.
 	importReport
 	Skipped int `json:"skipped"`
 	// InUse counts the keys that were left alone because of a live lease, a lock or an election.
 	InUse int `json:"in_use,omitempty"`
-	// ByOthers and Unarchived count the keys that --by has left alone.
+	// ByOthers counts the keys that --by has left alone because another user has changed them. Unarchived counts those
+	// left alone because the backup may lack one of their changes.
 	ByOthers   int `json:"by_others,omitempty"`
 	Unarchived int `json:"unarchived,omitempty"`
-	// Tied counts those that it has left alone so as not to undo a part of a transaction.
+	// Tied counts the keys that --by has left alone to avoid undoing only a part of a transaction.
 	Tied int `json:"tied,omitempty"`
-	// Remaining counts the keys that were too large, unanswered or not reached. Keys has only the first kind.
+	// Remaining counts the keys that are not known to be reverted: they were too large, their write got no response, or
+	// the revert stopped before them. Of these, Keys lists only the ones that were too large.
 	Remaining    int   `json:"remaining"`
 	Transactions int   `json:"transactions"`
 	FromRevision int64 `json:"from_revision"`
@@ -28,7 +30,8 @@ type revertReport struct {
 	// Chain is set if the keys come from the backup.
 	Chain string `json:"chain,omitempty"`
 	Undo  string `json:"undo,omitempty"`
-	// UndoAll is set after an unanswered transaction, which Undo leaves out. It reverts everybody's writes since the plan.
+	// UndoAll is set if a transaction got no response, because the Undo command does not cover such a transaction. The
+	// UndoAll command reverts the writes of all clients since the plan was made.
 	UndoAll  string `json:"undo_all,omitempty"`
 	Continue string `json:"continue,omitempty"`
 }
@@ -70,7 +73,8 @@ func (r *reverter) report(plan *revertPlan) revertReport {
 	return report
 }
 
-// printPlan puts the summary last, where a long list of keys does not push it off the screen.
+// printPlan prints the planned action for each key, and then a summary. The summary comes last, so that a long list of
+// keys does not push it off the screen.
 func (r *reverter) printPlan(w io.Writer, plan *revertPlan) {
 	keys := make([]keyAction, len(plan.keys))
 	counts := map[action]int{}
@@ -124,7 +128,8 @@ func (r *reverter) printAuthorCounts(w io.Writer, others, unknown int) {
 	printCount(w, "Keys left alone, because the backup lacks a change, and so its author", unknown)
 }
 
-// printTakenKeys counts the writes that running clients do not expect.
+// printTakenKeys prints how many planned writes affect keys that running clients own: keys with a live lease, and keys
+// of locks and elections.
 func printTakenKeys(w io.Writer, plan *revertPlan) {
 	var leased, locks int
 	for _, k := range pending(plan.keys) {
@@ -167,7 +172,8 @@ func (r *reverter) conclude(plan *revertPlan, writes revertWrites, failure error
 	return errors.Join(failure, cli.Print(r.env, report, func(w io.Writer) { r.printResult(w, plan, report) }))
 }
 
-// printResult names only the keys whose outcome differs from the plan.
+// printResult prints the result of a revert. It lists only the keys whose outcome differs from the plan, and counts the
+// others.
 func (r *reverter) printResult(w io.Writer, plan *revertPlan, report revertReport) {
 	var unplanned []keyAction
 	for _, k := range plan.keys {

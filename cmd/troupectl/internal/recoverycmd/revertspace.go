@@ -14,8 +14,9 @@ import (
 	"troupe/proto/bytesize"
 )
 
-// A revert stores each old value a second time. If that fills a quota, the usual remedy is to compact the history,
-// which may hold the only copy of the keys that are not back yet. So a revert checks first, and has its own remedy.
+// This file checks that a revert fits the cluster's quotas. A revert stores each old value a second time, and so can
+// fill a quota. The usual remedy for a full quota is to compact the history, but the history may hold the only copy of
+// the keys that are not reverted yet. So a revert checks the quotas before it writes, and prints its own remedy.
 
 // checkSpace refuses a plan that does not fit a known quota.
 func (r *reverter) checkSpace(ctx context.Context, plan *revertPlan) error {
@@ -56,7 +57,8 @@ func (r *reverter) checkSpace(ctx context.Context, plan *revertPlan) error {
 			strings.Join(settings, " and ") + ". A prefix's quota in a configuration file needs only a reload."})
 }
 
-// cost is 0 for a plan that only deletes under the quota, because no quota refuses that.
+// cost estimates how many bytes of the quota q the plan uses. It returns 0 if the plan only deletes keys under that
+// quota, because no quota rejects deletions.
 func (p *revertPlan) cost(q quotas.Quota) int64 {
 	var puts, deletions int64
 	for _, k := range pending(p.keys) {
@@ -72,7 +74,7 @@ func (p *revertPlan) cost(q quotas.Quota) int64 {
 	return puts + deletions
 }
 
-// oldestNeeded returns the first revision that the command to continue reads from the cluster's history.
+// oldestNeeded returns the oldest revision that the command from continueCommand would read from the cluster's history.
 func (r *reverter) oldestNeeded(plan *revertPlan) int64 {
 	oldest := max(1, r.keep.first(plan.from)-1)
 	if plan.to.chain == "" {
@@ -81,7 +83,8 @@ func (r *reverter) oldestNeeded(plan *revertPlan) int64 {
 	return oldest
 }
 
-// adviseOnFailure adds the remedy if the space has run out in spite of the check.
+// adviseOnFailure adds a remedy to err if a quota has been exceeded in spite of checkSpace. It returns other errors
+// unchanged.
 func (r *reverter) adviseOnFailure(plan *revertPlan, err error) error {
 	const restart = "Restart the members one at a time with a larger "
 	switch {

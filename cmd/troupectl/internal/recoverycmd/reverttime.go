@@ -16,12 +16,15 @@ import (
 	"troupe/cmd/troupectl/internal/times"
 )
 
-// Without a backup, --to-time relies on the members' notes. They give no revision for a time, but two bounds: say, the
-// cluster had reached revision 40, and had not passed 45. If none of 41 to 45 touched the selected keys, the revert
-// goes to 40. Otherwise nothing tells on which side of the time that write was, and the user must choose.
+// This file resolves --to-time without a backup. It relies on the times of revisions that the members keep in memory
+// (see package times). These give only two bounds for a time: for example, the cluster had reached revision 40, and had
+// not passed revision 45.
+//
+// If none of the revisions 41 to 45 changed the selected keys, the revert goes to revision 40. Otherwise it is unknown
+// whether that change came before or after the time, and the user must choose a revision.
 
-// meansBackup reports whether the user has tried to name a backup. A script whose variable is empty by mistake must
-// fail, and not go on with less exact times.
+// meansBackup reports whether the user has set any flag or variable of the backup, even to an empty value. If a
+// script's URL variable is empty by mistake, the revert must fail, and not fall back to the members' less exact times.
 func (r *reverter) meansBackup() bool {
 	isSet := func(variable string) bool {
 		_, set := os.LookupEnv(variable)
@@ -31,7 +34,8 @@ func (r *reverter) meansBackup() bool {
 	return slices.ContainsFunc(flags, r.cmd.Flags().Changed) || slices.ContainsFunc(backupVariables, isSet)
 }
 
-// placeTime finds the revision for a time, or refuses.
+// placeTime uses the members' times of revisions to find a revision at which the selected keys were as at the time at.
+// It returns an error if those times are not exact enough, or the revision is compacted.
 func (r *reverter) placeTime(ctx context.Context, at time.Time) (revision int64, _ error) {
 	if at.After(time.Now()) {
 		return 0, errors.New("--to-time is in the future")
@@ -77,8 +81,10 @@ func (r *reverter) unplaced(reason string) error {
 	return fmt.Errorf("%w; or name a continuous backup with --url or TROUPECTL_BACKUP_URL", err)
 }
 
-// withWayAround completes the error of a backup that could not place a time, as when its bucket is down. A revert to a
-// revision in the cluster's history does not read the backup, unless it has --by or --chain.
+// withWayAround extends failure, the error from looking up --to-time in the backup, for example because the bucket is
+// down. If the members' own times of revisions resolve the time, it suggests the same revert with --to-revision. That
+// command reads the cluster's history and needs no backup. No suggestion is made with --by or --chain, which always
+// need the backup.
 func (r *reverter) withWayAround(ctx context.Context, t replay.Target, failure error) error {
 	if t.Revision != 0 || r.by != "" || r.backup.chain != "" || ctx.Err() != nil {
 		return failure

@@ -15,16 +15,20 @@ import (
 )
 
 const (
-	// txnOpsDefault and txnBytesMax fit a member with default flags. No call tells a member's real limits.
+	// txnOpsDefault and txnBytesMax limit a transaction to what a member with default flags accepts. The API has no call
+	// that returns a member's actual limits.
 	txnOpsDefault = 128
 	txnBytesMax   = 1 << 20
-	// txnBytesPerKey bounds the encoding of a guard, a write and a read, without their keys and the value.
+	// txnBytesPerKey is an upper bound on the encoding overhead of one key's compare, write and read in a transaction. It
+	// excludes the bytes of the key and the value.
 	txnBytesPerKey = 64
-	// txnsAtOnce lets transactions share the members' syncs, and leaves room for other clients.
+	// txnsAtOnce is the number of concurrent transactions. It is high enough that they share the members' disk syncs, and
+	// low enough to leave capacity for other clients.
 	txnsAtOnce = 8
 )
 
-// batchesOf divides keys into transactions. A key above bytesMax gets one of its own.
+// batchesOf divides keys into transactions of at most opsMax keys and bytesMax bytes. A key that exceeds bytesMax by
+// itself gets its own transaction.
 func batchesOf(keys []*revertKey, opsMax, bytesMax int) (batches [][]*revertKey) {
 	for len(keys) > 0 {
 		count := 0
@@ -43,7 +47,7 @@ func batchesOf(keys []*revertKey, opsMax, bytesMax int) (batches [][]*revertKey)
 
 // revertWrites describes the transactions of a revert.
 type revertWrites struct {
-	// revisions has one for each transaction that took effect.
+	// revisions holds the revision of each transaction that took effect.
 	revisions []int64
 }
 
@@ -57,7 +61,8 @@ type revertWriter struct {
 	progress keyProgress
 }
 
-// write sets the outcome of each key that it reaches. When ctx ends, it awaits the running transactions.
+// write executes the plan, and sets the outcome of each key that it gets to. If ctx ends, write starts no more
+// transactions, but waits for the running ones.
 func (r *reverter) write(ctx context.Context, plan *revertPlan) (revertWrites, error) {
 	w := revertWriter{reverter: r, progress: newKeyProgress(r.env.Err, "Reverting")}
 	w.progress.total = len(pending(plan.keys))
@@ -75,9 +80,10 @@ func (r *reverter) write(ctx context.Context, plan *revertPlan) (revertWrites, e
 	return w.writes, err
 }
 
-// writeBatch repeats a transaction without the keys that made it fail. It never repeats an unanswered one.
+// writeBatch writes a batch in one transaction. If some keys make the transaction fail, it retries without those keys.
+// It never retries a transaction that got no response.
 func (w *revertWriter) writeBatch(ctx context.Context, batch []*revertKey) error {
-	leaseRetries := len(batch) + 1 // each lease may end at another time, and so may a successor
+	leaseRetries := len(batch) + 1 // each key's lease may end at a different time, and so may a replacement lease
 	for ; len(batch) > 0; batch = pending(batch) {
 		err := w.commit(ctx, batch)
 		switch {
@@ -108,13 +114,16 @@ func (w *revertWriter) writeHalves(ctx context.Context, batch []*revertKey) erro
 	return w.writeBatch(ctx, pending(batch[half:]))
 }
 
-// commit writes all keys if none has changed since the plan. Otherwise it writes none, and keeps the changed ones.
-// A missing key that a client has created and deleted again counts as unchanged, because no guard can see that.
+// commit writes all keys of batch in one transaction, provided that none has changed since the plan. Otherwise it
+// writes nothing, and gives the changed keys the outcome actionKeep.
+//
+// If a key did not exist at the time of the plan, and a client has since created and deleted it, the key counts as
+// unchanged. No compare can detect that case.
 func (w *revertWriter) commit(ctx context.Context, batch []*revertKey) error {
 	ctx, cancel := w.env.Timeout(ctx)
 	defer cancel()
 	response, err := w.guardedTxn(ctx, batch).Commit()
-	if err == nil && !response.Succeeded && len(batch) > 1 { // ask which guard fails
+	if err == nil && !response.Succeeded && len(batch) > 1 { // retry with reads, to learn which keys have changed
 		response, err = w.guardedTxn(ctx, batch).Else(readsOf(batch)...).Commit()
 	}
 	var revision int64
@@ -186,7 +195,8 @@ func keepChanged(batch []*revertKey, response *clientv3.TxnResponse) {
 	}
 }
 
-// handleEndedLeases skips the keys whose lease has ended, or with --lease-ttl gives them its successor.
+// handleEndedLeases handles the keys in batch whose lease has ended. With --lease-ttl, it gives such a key a
+// replacement lease if getsNewLease allows that. Otherwise it skips the key.
 func (w *revertWriter) handleEndedLeases(ctx context.Context, batch []*revertKey) error {
 	ttls, err := grantedTTLs(ctx, w.env, w.client, leasesToWrite(batch))
 	if err != nil {

@@ -22,7 +22,8 @@ var namespaceName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 
 // selection holds the arguments and flags that choose the keys to export or revert.
 type selection struct {
-	// names are prefixes, or keys if exact is set. They are sorted, and select no key twice.
+	// names holds key prefixes, or whole keys if exact is set. The names are sorted, and no two of them select the same
+	// key.
 	names     []string
 	exact     bool
 	namespace string
@@ -43,7 +44,7 @@ func (s *selection) parse(cmd *cobra.Command, args []string) error {
 		return errors.New("use only one of --exact and --kubernetes-namespace")
 	case s.exact && slices.Contains(args, ""):
 		return errors.New("a key cannot be empty")
-	case len(args) > 1 && slices.Contains(args, ""): // as from a script's unset variable
+	case len(args) > 1 && slices.Contains(args, ""): // the empty prefix may be a script's unset variable
 		return errors.New(`the prefix "" selects all keys, so it must be the only one`)
 	}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(args))) {
@@ -94,7 +95,8 @@ func (s *selection) each(ctx context.Context, store *replay.Store, f func(*mvccp
 	return nil
 }
 
-// eachExact finds all keys before the first call of f, so that an import behind a pipe gets all of them or none.
+// eachExact calls f for each key in names, and fails if one is missing. It reads all keys before the first call of f,
+// so that an import at the other end of a pipe gets either all of the keys or none.
 func (s *selection) eachExact(ctx context.Context, store *replay.Store, f func(*mvccpb.KeyValue) error) error {
 	var found []*mvccpb.KeyValue
 	for i, key := range s.names {
@@ -118,8 +120,9 @@ func (s *selection) eachExact(ctx context.Context, store *replay.Store, f func(*
 	return nil
 }
 
-// namespaceOf returns the Kubernetes namespace that a key is or belongs to, or nil. The keys have these forms, where
-// only a group has a dot, and "registry" may be another word:
+// namespaceOf returns the Kubernetes namespace that a key defines or belongs to, or nil. Kubernetes' keys have the
+// forms below. GROUP always contains a dot, and RESOURCE never does. The first element may be another word than
+// "registry".
 //
 //	/registry/namespaces/NAMESPACE
 //	/registry/RESOURCE/[NAMESPACE/]NAME

@@ -9,17 +9,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// endingSignals can be caught, and end a Go program that does not. No system has all of them.
+// endingSignals are the signals that can be caught, and that end a Go program which does not catch them. They are
+// listed by name because no operating system has all of them.
 var endingSignals = []string{
 	"SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGABRT", "SIGILL", "SIGTRAP", "SIGBUS", "SIGFPE", "SIGSEGV", "SIGSYS",
 	"SIGSTKFLT", "SIGEMT",
 }
 
-// removeOnSignal keeps a signal from ending the process while dir holds a decrypted database: it removes dir first.
-// Call stop once dir is gone, or has become the result.
+// removeOnSignal makes sure that a signal does not leave a decrypted database behind in dir: the process removes dir
+// before it exits. Call stop once dir has been removed, or has become the command's result.
 //
-// The first SIGINT or SIGTERM only cancels the command, which then cleans up by itself. A closed pipe makes the write
-// fail. A signal that is ignored, as under nohup, stays so.
+// Some signals do not end the process here:
+//   - The first SIGINT or SIGTERM only cancels the command, which then cleans up by itself.
+//   - SIGPIPE only makes the write to the closed pipe fail.
+//   - A signal that is already ignored, as under nohup, stays ignored.
 func removeOnSignal(dir string) (stop func()) {
 	signals := make(chan os.Signal, len(endingSignals))
 	for _, name := range endingSignals {
@@ -48,8 +51,9 @@ func removeOnSignal(dir string) (stop func()) {
 	}
 }
 
-// removeAndDie runs beside the command. It renames dir first, so that the command can neither add a file to it nor move
-// half of it into place.
+// removeAndDie removes dir, and ends the process with sig. The command is still running at that time, so removeAndDie
+// renames dir first. The command can then neither add a file to dir, nor move a half-deleted dir into place as its
+// result.
 func removeAndDie(dir string, sig syscall.Signal) {
 	if aside := dir + ".removed"; os.Rename(dir, aside) == nil {
 		dir = aside
@@ -57,6 +61,6 @@ func removeAndDie(dir string, sig syscall.Signal) {
 	_ = os.RemoveAll(dir)
 	signal.Reset(sig)
 	_ = syscall.Kill(os.Getpid(), sig)
-	time.Sleep(time.Second) // the first process of a container survives that
+	time.Sleep(time.Second) // the signal does not kill PID 1 of a container, so fall back to os.Exit
 	os.Exit(128 + int(sig))
 }

@@ -9,7 +9,9 @@ import (
 	"troupe/cmd/internal/backup/continuous"
 )
 
-// checkOwnerIsSilent keeps a command that was pasted from a drill's log from stopping production.
+// checkOwnerIsSilent returns an error if any cluster that has written to the backup, other than the new owner next, may
+// still be running. A transfer ends that cluster's backup and may stop its members. So without this check, a transfer
+// command pasted from the log of a restore drill could stop production.
 func checkOwnerIsSilent(ctx context.Context, a continuous.Backup, next string) error {
 	names, err := a.ChainNames(ctx)
 	if err != nil {
@@ -44,8 +46,9 @@ func checkOwnerIsSilent(ctx context.Context, a continuous.Backup, next string) e
 	return nil
 }
 
-// whyAlive says why the writer of these chains may still run, or "" if it has been silent for too long. Of a former
-// owner, which has already lost the backup, only a recent write counts.
+// whyAlive returns the reason why the cluster that wrote chains may still be running, or "" if it has written nothing
+// for long enough. former is true for a cluster that has already lost ownership of the backup. Such a cluster counts as
+// running only if it has written recently, and not merely because information is missing.
 func whyAlive(ctx context.Context, a continuous.Backup, chains []*continuous.Chain, former bool) (string, error) {
 	const unknown = ", so it is not known whether it still runs"
 	last := continuous.LastWritten(chains)

@@ -13,10 +13,10 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-// unfinished names the keys that a failed import or revert has left. The cluster may apply a write after the client
-// has stopped waiting, so a key without an answer is neither written nor unwritten.
+// unfinished lists the keys that a failed import or revert has not completed. Keys whose write got no response are
+// listed separately, because the cluster may apply a write after the client has stopped waiting.
 type unfinished struct {
-	// Unwritten keys were refused or not reached.
+	// Unwritten holds the keys whose write was rejected or never sent.
 	Unwritten  [][]byte `json:"unwritten,omitempty"`
 	Unanswered [][]byte `json:"unanswered,omitempty"`
 }
@@ -47,7 +47,8 @@ func printGroup(e *cli.Env, w io.Writer, heading string, a action, keys [][]byte
 	printActions(e, w, lines)
 }
 
-// failedWrite returns the action for a write that has ended in an error.
+// failedWrite returns the action to report for a write that failed with err: actionUnanswered if the write may still
+// have taken effect, and otherwise "".
 func failedWrite(err error) action {
 	if cli.OutcomeUnknown(err) || overQuota(err) {
 		return actionUnanswered
@@ -55,18 +56,21 @@ func failedWrite(err error) action {
 	return ""
 }
 
-// overQuota reports an error that leaves a write's outcome open. etcd applies the writes that cross its quota, and then
-// answers as it does for those that it refuses. Either has happened by then, so a read can tell.
+// overQuota reports whether err is the "no space" error, which does not show whether the write took effect. etcd
+// applies a write that crosses the quota, and then returns the same error as for a write that it rejects. In both cases
+// the outcome is final when the error arrives, so a read can determine it (see readOutcome).
 func overQuota(err error) bool { return errors.Is(err, rpctypes.ErrNoSpace) }
 
-// guardedWrite is a put, or without exists a deletion, that required its key to have a ModRevision.
+// guardedWrite describes a put, or a deletion if exists is false. The write was conditional on the key's ModRevision
+// being equal to guard.
 type guardedWrite struct {
 	key, value string
 	exists     bool
 	guard      int64
 }
 
-// readOutcome reads the keys of a transaction that has failed with overQuota. revision is 0 if it took no effect.
+// readOutcome finds out whether a transaction took effect although it failed with an overQuota error, by reading the
+// transaction's keys. If known is true, revision is the transaction's revision, or 0 if it had no effect.
 func readOutcome(ctx context.Context, e *cli.Env, client *clientv3.Client, writes ...guardedWrite,
 ) (revision int64, known bool) {
 	ctx, cancel := e.Timeout(ctx)

@@ -6,10 +6,11 @@ import (
 	"os"
 )
 
-// Variables that stand for the flags that name a backup.
+// These environment variables can replace the flags that locate a backup.
 //
-// A member reads the shared ones too. One that is started in the administrator's shell would then claim the cluster's
-// archive and write to it, so admin.env sets those that only troupectl reads.
+// Members read the two shared variables (TROUPE_*) as well. If admin.env set those, a member started from the
+// administrator's shell would claim the cluster's backup and write to it. So admin.env sets the TROUPECTL_* variables,
+// which only troupectl reads.
 const (
 	urlVariable         = "TROUPECTL_BACKUP_URL"
 	credentialsVariable = "TROUPECTL_BACKUP_CREDENTIALS_FILE"
@@ -30,7 +31,8 @@ func (s *source) location() string {
 	return cmp.Or(s.url, os.Getenv(urlVariable), os.Getenv(sharedURLVariable))
 }
 
-// checkLocation refuses to choose between two variables, because either may be left over from other work.
+// checkLocation returns an error if no backup URL is set. Without --url, it also returns an error if the two URL
+// variables name different backups, because either of them may be left over from other work.
 func (s *source) checkLocation() error {
 	switch shared := os.Getenv(sharedURLVariable); {
 	case s.location() == "":
@@ -41,7 +43,8 @@ func (s *source) checkLocation() error {
 	return nil
 }
 
-// credentials prefers the file that was set together with the URL.
+// credentials returns the path of the credentials file. The flag takes precedence. Of the two variables, it prefers the
+// one with the same prefix (TROUPECTL_ or TROUPE_) as the variable that supplied the URL.
 func (s *source) credentials() string {
 	own, shared := os.Getenv(credentialsVariable), os.Getenv(sharedCredentialsVariable)
 	if s.location() == os.Getenv(urlVariable) {

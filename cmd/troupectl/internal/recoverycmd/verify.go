@@ -19,7 +19,8 @@ import (
 type verifyReport struct {
 	Valid bool `json:"valid"`
 	backupReport
-	// Compared counts the bases that equal the replay from an earlier one.
+	// Compared counts the base backups that were found to equal the result of replaying the log from an earlier base
+	// backup.
 	Compared int `json:"bases_compared"`
 }
 
@@ -105,7 +106,9 @@ func (s *session) verify(ctx context.Context, database string) (r verifyReport, 
 	return r, failures, nil
 }
 
-// chainFailure describes a verdict with faults. No member prunes an earlier history, so only the user can end those.
+// chainFailure returns the error for a chain in which verification has found faults. If the chain belongs to an earlier
+// timeline, the error advises deleting it. Members never prune earlier timelines, so these faults remain until the user
+// does that.
 func (s *session) chainFailure(c *continuous.Chain, v *replay.Verification) error {
 	problem := fmt.Sprintf("has faults (%d); the first", len(v.Faults))
 	if v.LacksKey() {
@@ -120,7 +123,8 @@ func (s *session) chainFailure(c *continuous.Chain, v *replay.Verification) erro
 	return err
 }
 
-// checkLatest applies a restore's rule, and --max-age.
+// checkLatest returns an error if the latest restore point cannot be restored, or is older than maxAge (--max-age). A
+// maxAge of 0 skips the age check.
 func (s *session) checkLatest(latest *latestReport, now time.Time, maxAge time.Duration) error {
 	if _, err := replay.Latest(s.chains); err != nil || maxAge == 0 {
 		return err
