@@ -14,14 +14,15 @@ import (
 	"troupe/cmd/troupectl/internal/kube"
 )
 
-// lowSurrogateMin is the least code of the second half of a UTF-16 pair.
+// lowSurrogateMin is the lowest code of the second half of a UTF-16 surrogate pair.
 const lowSurrogateMin = 0xdc00
 
-// escapedLines is lines for the strings that a value does not show as they are: the given ones, and those of JSON.
-// Somebody who looks for host="db-1" does not know that the value may have it as host=\"db-1\", or in base64. A match
-// has the number of the line on which its string begins.
+// escapedLines is like lines, but searches the unescaped text of strings that a value stores in escaped or encoded
+// form. These are the strings in escaped, and the strings of a JSON value. A user who searches for host="db-1" should
+// find it even if the value has it as host=\"db-1\", or in base64. Each match gets the number of the line on which its
+// string begins.
 func (p *Pattern) escapedLines(value []byte, escaped []kube.Escaped, limit int) (lines []Line, more int64) {
-	if p.anchored { // ^ and $ mean the lines that are shown
+	if p.anchored { // ^ and $ refer to the displayed lines, not to the lines inside a string
 		return nil, 0
 	}
 	if p.mayMatchInJSON(value) {
@@ -45,7 +46,8 @@ func (p *Pattern) escapedLines(value []byte, escaped []kube.Escaped, limit int) 
 	return lines, more
 }
 
-// FirstEscaped is First for the strings of JSON that have escapes. The offsets are those in the document.
+// FirstEscaped is like First, but searches the unescaped text of the JSON strings that contain escapes. start and end
+// are offsets in document.
 func (p *Pattern) FirstEscaped(document []byte) (start, end int, found bool) {
 	if p.anchored || !p.mayMatchInJSON(document) {
 		return 0, 0, false
@@ -60,7 +62,8 @@ func (p *Pattern) FirstEscaped(document []byte) (start, end int, found bool) {
 	return 0, 0, false
 }
 
-// escapedOffset converts an offset in a string's text to one in its JSON, without the quotes.
+// escapedOffset converts an offset in the unescaped text of a JSON string to the offset in literal, which is the string
+// as it is written in JSON, without its quotes.
 func escapedOffset(literal []byte, offset int) (escaped int) {
 	for offset > 0 && escaped < len(literal) {
 		r, size := utf8.DecodeRune(literal[escaped:])
@@ -83,7 +86,8 @@ func hasAnchor(expression *syntax.Regexp) bool {
 	return slices.Contains(anchors, expression.Op) || slices.ContainsFunc(expression.Sub, hasAnchor)
 }
 
-// mayMatchInJSON spares most values the parsing, which takes several times as long as a search.
+// mayMatchInJSON is a quick test of whether the pattern could match inside an escaped JSON string of value. It avoids
+// parsing most values, which takes several times as long as searching them.
 func (p *Pattern) mayMatchInJSON(value []byte) bool {
 	value = bytes.TrimSpace(value)
 	if bytes.IndexByte(value, '\\') < 0 || !strings.Contains(`{["`, string(value[:1])) {
@@ -94,7 +98,8 @@ func (p *Pattern) mayMatchInJSON(value []byte) bool {
 	return found
 }
 
-// appendUnescaped replaces each of JSON's escapes in a text by its character, without regard to the text's structure.
+// appendUnescaped appends text to out, with each JSON escape replaced by its character. It does not parse the JSON
+// structure.
 func appendUnescaped(out, text []byte) []byte {
 	var highSurrogate rune
 	for {
@@ -116,7 +121,8 @@ func appendUnescaped(out, text []byte) []byte {
 	}
 }
 
-// unescape reads what follows a backslash.
+// unescape decodes one JSON escape, given the bytes after its backslash. It returns the character, and the number of
+// bytes used.
 func unescape(escape []byte) (r rune, size int) {
 	if i := strings.IndexByte("bfnrt", escape[0]); i >= 0 {
 		return rune("\b\f\n\r\t"[i]), 1
@@ -130,7 +136,7 @@ func unescape(escape []byte) (r rune, size int) {
 	return rune(escape[0]), 1
 }
 
-// escapedInJSON returns the strings of a JSON document that have a backslash.
+// escapedInJSON returns the unescaped text and the offset of each string in a JSON document that contains a backslash.
 func escapedInJSON(document []byte) (escaped []kube.Escaped) {
 	if !json.Valid(document) {
 		return nil
@@ -150,7 +156,8 @@ func escapedInJSON(document []byte) (escaped []kube.Escaped) {
 	return escaped
 }
 
-// closingQuote needs a valid document.
+// closingQuote returns the offset of the quote that ends the JSON string starting at opening. The document must be
+// valid JSON.
 func closingQuote(document []byte, opening int) int {
 	i := opening + 1
 	for document[i] != '"' {

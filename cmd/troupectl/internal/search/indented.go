@@ -6,18 +6,19 @@ import (
 	"troupe/cmd/troupectl/internal/values"
 )
 
-// indentedLines is lines for JSON as the console shows it. Somebody who copies "pool": 20 from there does not know that
-// the value has it without the blank. A match has the number of its indented line.
+// indentedLines is like lines, but searches a JSON value in the indented form that the console displays. A user who
+// copies "pool": 20 from the console should find it even if the stored value has no space after the colon. Each match
+// gets its line number in the indented form.
 func (p *Pattern) indentedLines(value []byte, limit int) (lines []Line, more int64) {
 	if !p.spaced {
 		return nil, 0
 	}
-	if p.expression == nil { // spare most values the parsing
+	if p.expression == nil { // a quick test that avoids parsing most values
 		word, _, _ := bytes.Cut(bytes.TrimLeft(p.text, " "), []byte(": "))
 		if !bytes.Contains(p.fold(value), word) {
 			return nil, 0
 		}
 	}
-	indented, _ := values.Indent(value) // nil unless it is JSON
+	indented, _ := values.Indent(value) // nil if the value is not JSON
 	return p.lines(indented, limit)
 }

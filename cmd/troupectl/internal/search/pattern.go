@@ -9,7 +9,8 @@ import (
 	"unicode/utf8"
 )
 
-// contextBytes is how much of a long line is kept on each side of its match, and of the match itself twice as much.
+// contextBytes is how many bytes of a long line are kept on each side of a match. Of the match itself, twice as many
+// bytes are kept.
 const contextBytes = 80
 
 // Pattern is what a search looks for within a name or a line. It is not safe for concurrent use.
@@ -20,13 +21,13 @@ type Pattern struct {
 	ignoreCase bool
 	lowered    []byte
 	unescaped  []byte
-	// anchored says that the expression refers to the start or the end of a line.
+	// anchored is true if the expression refers to the start or the end of a line, as with ^ or $.
 	anchored bool
-	// spaced says that the text has a blank where indentation puts one into JSON.
+	// spaced is true if the text has a space where indenting JSON inserts one: at the start, or after a colon.
 	spaced bool
 }
 
-// Syntax says how the text of a pattern is read.
+// Syntax holds the options that determine how the text of a pattern is interpreted.
 type Syntax struct{ Regexp, IgnoreCase bool }
 
 // Compile returns the pattern for a text.
@@ -47,7 +48,7 @@ func (s Syntax) Compile(text string) (*Pattern, error) {
 	if !s.Regexp {
 		text = regexp.QuoteMeta(text)
 	}
-	expression, err := regexp.Compile(text) // without the flag first, so that an error quotes what the user typed
+	expression, err := regexp.Compile(text) // first without (?i), so that an error quotes what the user typed
 	if err == nil && s.IgnoreCase {
 		expression, err = regexp.Compile("(?i)" + text)
 	}
@@ -61,7 +62,8 @@ func (s Syntax) Compile(text string) (*Pattern, error) {
 	return &Pattern{expression: expression, anchored: hasAnchor(tree), spaced: spaced}, nil
 }
 
-// fold lowers ASCII letters if case is ignored. Unlike bytes.ToLower, it keeps the offsets in a binary value.
+// fold converts ASCII letters to lower case if the pattern ignores case. Unlike bytes.ToLower, it never changes the
+// length, so offsets stay valid in a binary value.
 func (p *Pattern) fold(data []byte) []byte {
 	if !p.ignoreCase {
 		return data
@@ -99,18 +101,19 @@ func (p *Pattern) First(value []byte) (start, end int, found bool) {
 	return 0, 0, false
 }
 
-// Excerpt is a text, split around its first match. It may hold any byte.
+// Excerpt is a text, split into its first match and the parts before and after it. It need not be valid UTF-8.
 type Excerpt struct{ Before, Match, After string }
 
 func (e Excerpt) String() string { return e.Before + e.Match + e.After }
 
-// Line is a matching line of a value. An ellipsis stands for what is left out of a long one.
+// Line is a matching line of a value. A long line is shortened, with an ellipsis in place of the omitted text.
 type Line struct {
 	Number int
 	Excerpt
 }
 
-// lines returns the matching lines, up to limit unless that is 0, and the number of further ones.
+// lines returns the first limit matching lines of value, or all of them if limit is 0. more counts the matching lines
+// beyond the limit.
 func (p *Pattern) lines(value []byte, limit int) (lines []Line, more int64) {
 	number := 0
 	for line := range bytes.Lines(value) {
@@ -145,7 +148,7 @@ func tail(text []byte, size int) string {
 	return "…" + string(text[nextRune(text, len(text)-size):])
 }
 
-// nextRune moves an offset out of the middle of a character.
+// nextRune advances offset to the start of the next character if it points into the middle of a UTF-8 character.
 func nextRune(text []byte, offset int) int {
 	for skipped := 1; skipped < utf8.UTFMax && !utf8.RuneStart(text[offset]); skipped++ {
 		offset++

@@ -1,8 +1,8 @@
 // Package search finds text in the names and values of keys, for troupectl find and the console.
 //
-// The API has no such call, and there is no index. So a search reads every key of its range, at one revision, and holds
-// one page of the pager at a time. The members enforce the user's permissions. If they refuse the range, the search
-// goes on in those parts of it that the user's roles may read.
+// etcd's API has no search call, and there is no index. So a search reads every key of its range at one revision, and
+// holds one page of keys in memory at a time. The members enforce the user's permissions. If they deny access to the
+// whole range, the search continues in those parts of the range that the user's roles may read.
 package search
 
 import (
@@ -20,19 +20,21 @@ import (
 	"troupe/cmd/troupectl/internal/values"
 )
 
-// pageLinesMax ends a page early, which bounds its memory if large values match on every line.
+// pageLinesMax is the number of matching lines at which Search.Page returns early. It bounds memory use when large
+// values match on every line.
 const pageLinesMax = 10_000
 
-// Query says what to find, and where.
+// Query describes what to find, and where.
 type Query struct {
 	Pattern *Pattern
-	// From skips the keys before it.
+	// Prefix selects the keys to search. Keys that sort before From are skipped.
 	Prefix, From string
-	// Revision is 0 for the present.
+	// Revision is the revision to search, or 0 for the current revision.
 	Revision              int64
 	Serializable          bool
 	SkipNames, SkipValues bool
-	// Secrets allows their values to match. Their names are not secret.
+	// Secrets also searches the values of secret keys (see values.IsSecret). The names of such keys are searched even
+	// without it.
 	Secrets bool
 	Decoder values.Decoder
 	// LinesMax is the most lines that a Match keeps, or 0 for all.
@@ -41,7 +43,7 @@ type Query struct {
 
 // Match is a key whose name or value matches.
 type Match struct {
-	// Name is the whole key. Its Match is empty unless InName.
+	// Name holds the whole key, split around the match. Name.Match is empty unless InName is true.
 	Name        Excerpt
 	InName      bool
 	ModRevision int64
@@ -52,11 +54,12 @@ type Match struct {
 // Progress describes what a Search has done so far.
 type Progress struct {
 	Revision int64
-	// Searched counts keys. Of their values, Hidden were skipped as secrets, and Undecoded were searched as stored.
+	// Searched counts the keys searched. Hidden counts the keys whose values were skipped as secrets. Undecoded counts the
+	// keys whose values could not be decoded, and were searched as stored.
 	Searched, Hidden, Undecoded int64
-	// DecodeError is the reason for the last of the Undecoded.
+	// DecodeError is the error for the last value that could not be decoded.
 	DecodeError error
-	// Narrowed says that the user may read only a part of the range.
+	// Narrowed is true if the user may read only a part of the range, so that only that part is searched.
 	Narrowed bool
 }
 
@@ -67,12 +70,13 @@ type Search struct {
 	source   pager.Source
 	readable func(context.Context) ([]listing.Range, error)
 
-	// unread has the ranges that are left. pages reads the first of them, and is nil before it has begun.
+	// unread holds the key ranges that remain to be read. pages reads unread[0], and is nil until that read has begun.
 	unread []listing.Range
 	pages  *pager.Pager
-	// pending has the pairs that are read, but not yet searched.
+	// pending holds the key-value pairs that have been read, but not yet searched.
 	pending []*mvccpb.KeyValue
-	// denied is set by the first denial. Only a second one ends the search, and appears in "troupectl clients".
+	// denied is set by the first "permission denied" error, after which the search narrows its range. Only a second denial
+	// ends the search, and is shown by "troupectl clients".
 	denied bool
 }
 
@@ -81,7 +85,8 @@ func New(e *cli.Env, client *clientv3.Client, q Query) *Search {
 	return newSearch(pager.From(e, client), q, func(ctx context.Context) ([]listing.Range, error) {
 		ctx, cancel := e.Timeout(ctx)
 		defer cancel()
-		return listing.Readable(clientv3.WithRequireLeader(ctx), client, e.UserName()) // roles need a quorum
+		// Reading the user's roles needs a quorum, so fail at once if there is no leader.
+		return listing.Readable(clientv3.WithRequireLeader(ctx), client, e.UserName())
 	})
 }
 
@@ -93,7 +98,7 @@ func newSearch(source pager.Source, q Query, readable func(context.Context) ([]l
 	}
 }
 
-// Rest returns the From at which another Search would go on, or "" if this one is complete.
+// Rest returns the Query.From with which a new Search would continue this one, or "" if this search is complete.
 func (s *Search) Rest() string {
 	switch {
 	case len(s.pending) > 0:
@@ -104,8 +109,10 @@ func (s *Search) Rest() string {
 	return ""
 }
 
-// Page returns up to limit further matches, also with an error. It stops when the budget is spent. Keys that have
-// just been read get a tenth more, or a slow cluster would yield one key for each page.
+// Page returns up to limit further matches. If it fails, it still returns the matches found so far.
+//
+// Page stops once the time budget is used up. After each read from the cluster, it may search the keys just read for
+// another tenth of the budget. Otherwise, if a read took the whole budget, each call would search only one key.
 func (s *Search) Page(ctx context.Context, limit int, budget time.Duration) (matches []Match, _ error) {
 	deadline := time.Now().Add(budget)
 	var grace time.Time
@@ -164,7 +171,8 @@ func (s *Search) read(ctx context.Context) error {
 	return nil
 }
 
-// narrow limits the search to what the user may read. If that is nothing, the range stays, and its next read fails.
+// narrow limits the search to the ranges that the user may read. If the user may read nothing, the range stays
+// unchanged, so the next read fails with a permission error.
 func (s *Search) narrow(ctx context.Context) {
 	readable, err := s.readable(ctx)
 	if parts := intersect(s.unread[0], readable); err == nil && len(parts) > 0 {
@@ -217,7 +225,9 @@ func (s *Search) match(ctx context.Context, pair *mvccpb.KeyValue) (m Match, fou
 		if len(m.Lines) == 0 {
 			m.Lines, m.MoreLines = s.query.Pattern.indentedLines(decoded, s.query.LinesMax)
 		}
-		if secret && len(m.Lines) == 0 { // a --decoder shows a Secret in base64, but people look for the password itself
+		// A --decoder shows the data of a Kubernetes Secret in base64, but users search for the password itself. So search
+		// the stored bytes too.
+		if secret && len(m.Lines) == 0 {
 			m.Lines, m.MoreLines = s.query.Pattern.lines(pair.Value, s.query.LinesMax)
 		}
 	}
