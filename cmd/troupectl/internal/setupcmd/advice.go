@@ -8,7 +8,7 @@ import (
 	"troupe/cmd/troupectl/internal/clusterdir"
 )
 
-// These steps concern the clients, which neither the planner nor apply reaches.
+// This file builds the printed steps that concern clients. Neither the planner nor apply can act on clients.
 
 func clientSteps(d *clusterdir.Dir, name string) []step {
 	if name == clusterdir.Root {
@@ -26,7 +26,8 @@ func clientSteps(d *clusterdir.Dir, name string) []step {
 
 const patroniAdvice = "Patroni also needs use_proxies (docs/clients.md)."
 
-// loginSteps are for a certificate without a user. The prompt ends its step, or it would read the next pasted command.
+// loginSteps returns the steps for a client certificate that names no user. `user add` prompts for a password, so it is
+// the last command of its step. Otherwise the prompt would read the next pasted command as the password.
 func loginSteps(d *clusterdir.Dir, name string) []step {
 	return []step{
 		handOver(d, name),
@@ -65,7 +66,7 @@ func afterRenewal(d *clusterdir.Dir, renewed []clusterdir.Certificate) (steps []
 	return steps
 }
 
-// aroundRevocation returns the steps before and after the delivery of the lists.
+// aroundRevocation returns the steps that the administrator takes before and after delivering the revocation lists.
 func aroundRevocation(d *clusterdir.Dir, revoked []clusterdir.Certificate) (before []step, after step) {
 	after.Text = `Each member closes its connections once it has the lists. "troupectl doctor --crl-dir ` +
 		shellword.Quote(d.MemberFolder(d.Members[0].Name)) + `" checks that all have.`

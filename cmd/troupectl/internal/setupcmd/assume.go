@@ -10,15 +10,16 @@ import (
 	"troupe/cmd/troupectl/internal/planner"
 )
 
-// init and cert contact nothing. So they give the planner the facts of a healthy cluster, in which only their own
-// change is missing. A member's name stands for its address, because the members of a local cluster share one.
+// init and cert never contact a host. To print their steps, they give the planner assumed facts: a healthy cluster that
+// lacks only the change which the command has just made. In these facts, each member's name serves as its host's
+// address, because the members of a local cluster all have the same address.
 
-// current returns the facts of a cluster that has all of the directory.
+// current returns the assumed facts of a healthy cluster that fully matches the cluster directory d.
 func current(d *clusterdir.Dir) planner.World {
 	w := planner.World{Directory: planner.Directory{Token: d.Token}, Flags: planner.Flags{Package: planner.AnyVersion}}
 	for _, m := range d.Members {
 		want := assumedMember(d, m.Name, m.PeerURL())
-		if _, err := os.Stat(d.Config(m)); err == nil { // the folder may have been deleted
+		if _, err := os.Stat(d.Config(m)); err == nil { // the member's folder may have been deleted
 			want.Folder = planner.Config{Settings: want.Settings, Members: d.InitialCluster()}
 		}
 		w.Hosts = append(w.Hosts, planner.Host{Address: m.Name, Want: want})
@@ -50,7 +51,8 @@ func beforeBootstrap(d *clusterdir.Dir) planner.World {
 	return w
 }
 
-// beforeJoining is for the last members of the directory.
+// beforeJoining returns the assumed facts of a cluster that the newest members of the cluster directory have not joined
+// yet. joining is the number of those members.
 func beforeJoining(d *clusterdir.Dir, joining int) planner.World {
 	w := current(d)
 	for i := range w.Hosts[:len(w.Hosts)-1] {
@@ -68,7 +70,7 @@ func outdateList(h *planner.Host) {
 	h.Want.Folder.Members = ""
 }
 
-// lacking adds a file that the host does not have yet.
+// lacking adds a file to the wanted files of h, so that the planner sees it as missing from the host.
 func lacking(h *planner.Host, name string, file planner.File) {
 	h.Want.Files = maps.Clone(h.Want.Files)
 	h.Want.Files[name] = file
@@ -84,7 +86,11 @@ func beforeRenewal(d *clusterdir.Dir, renewed []clusterdir.Certificate) planner.
 	return w
 }
 
-// beforeRevocation lacks only one list, because a person delivers all lists at once, after the removals.
+// beforeRevocation returns the assumed facts of a cluster that has not yet received a revocation. members names the
+// revoked members, and is empty if only clients were revoked.
+//
+// The hosts lack only one revocation list in these facts. That yields a single delivery step, in which the
+// administrator copies all lists at once, after the revoked members have been removed.
 func beforeRevocation(d *clusterdir.Dir, members []string) planner.World {
 	w := current(d)
 	for i := range w.Hosts {

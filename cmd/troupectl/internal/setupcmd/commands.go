@@ -35,11 +35,12 @@ type options struct {
 	env  *cli.Env
 	dir  string
 	days int
-	// inheritDays means that the command has --days, and was not given it.
+	// inheritDays is true if the command has a --days flag that the user did not set. The value stored in the cluster
+	// directory then applies.
 	inheritDays bool
 }
 
-// bind gives a command and its subcommands --dir, and checks their flags.
+// bind adds --dir to a command and its subcommands, and makes them check their flags before they run.
 func (o *options) bind(cmd *cobra.Command) *cobra.Command {
 	cmd.PersistentFlags().StringVar(&o.dir, "dir", clusterdir.DefaultPath,
 		"`directory` with the cluster's CAs and folders")
@@ -56,7 +57,8 @@ func (o *options) bind(cmd *cobra.Command) *cobra.Command {
 		if err := running.Flags().Set("discovery-srv", ""); err != nil {
 			return err
 		}
-		defer func() { running.Flag("discovery-srv").Changed = false }() // or the commands in errors would repeat it
+		// Mark the flag as unset again. Otherwise the commands that error messages suggest would include it.
+		defer func() { running.Flag("discovery-srv").Changed = false }()
 		return running.Root().PersistentPreRunE(running, args)
 	}
 	return cmd
@@ -88,7 +90,7 @@ func Init(e *cli.Env) *cobra.Command {
 	needsMembers := cmd.Args
 	cmd.Args = func(cmd *cobra.Command, args []string) error { return checkInitArguments(cmd, args, needsMembers) }
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		if cmd.Flags().Changed("backup-url") && setup.BackupURL == "" { // as from a script's unset variable
+		if cmd.Flags().Changed("backup-url") && setup.BackupURL == "" { // perhaps from a script's unset variable
 			return errors.New("--backup-url is empty; for a cluster without a backup, leave it out")
 		}
 		return nil
@@ -168,7 +170,8 @@ func Cert(e *cli.Env) *cobra.Command {
 		o.withDays(o.client()), o.withDays(member), o.withDays(o.renew()), revoke, list))
 }
 
-// inDir makes a command of a function that works in the open directory. fromEtcd takes its place in one from etcd.
+// inDir returns a command's run function, which opens the cluster directory, calls run, and prints the result. If the
+// directory was made by `init --from-etcd`, it calls fromEtcd instead of run.
 func (o *options) inDir(fromEtcd etcdCommand, run func(*clusterdir.Dir, []string) (result, error),
 ) func(context.Context, []string) error {
 	return func(_ context.Context, args []string) error {

@@ -18,8 +18,9 @@ import (
 	"troupe/cmd/troupectl/internal/clusterdir"
 )
 
-// A directory from etcd lacks the key of the CA that the members trust. So cert can neither issue nor revoke anything
-// that they would notice, and it prints no steps by hand, which would deliver the wrong files.
+// This file implements init and cert for a cluster directory made by `init --from-etcd`. Such a directory lacks the key
+// of the CA that the members trust. So cert can neither issue nor revoke a certificate in a way that the members would
+// notice. It also prints no manual steps, because those would deliver the wrong files.
 
 const flagFromEtcd = "from-etcd"
 
@@ -46,7 +47,7 @@ func (o *options) createFromEtcd(ctx context.Context, address string, overrides 
 		return fmt.Errorf("--from-etcd %q: give the name or IP address of one member's host, without a scheme or a port",
 			address)
 	}
-	if entries, _ := os.ReadDir(o.dir); len(entries) > 0 { // Create reports any other fault of the directory
+	if entries, _ := os.ReadDir(o.dir); len(entries) > 0 { // clusterdir reports any other problem with o.dir
 		return fmt.Errorf("%s is not empty, and nothing was changed; choose another --dir", o.dir)
 	}
 	admin, err := o.givenAdmin(ctx)
@@ -104,7 +105,7 @@ func (o *options) givenAdmin(ctx context.Context) (a clusterdir.Admin, err error
 	return a, err
 }
 
-// printFromEtcd is print without steps. effect says what r.Apply does.
+// printFromEtcd is like print, but prints no manual steps. effect describes what the command r.Apply does.
 func (o *options) printFromEtcd(r result, effect string) error {
 	err := cli.Print(o.env, r, func(w io.Writer) {
 		if len(r.Certificates) > 0 {
@@ -122,7 +123,7 @@ func (o *options) printFromEtcd(r result, effect string) error {
 	return err
 }
 
-// etcdCommand is what a subcommand of cert does in a directory from etcd.
+// etcdCommand implements a subcommand of cert for a cluster directory made by `init --from-etcd`.
 type etcdCommand func(o *options, d *clusterdir.Dir, args []string) error
 
 const lacksKey = "this cluster has moved from etcd, and the directory lacks the key of your CA"

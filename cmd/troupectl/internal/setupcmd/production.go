@@ -10,7 +10,8 @@ import (
 
 const dropInDir = "/etc/systemd/system/troupe.service.d"
 
-// shareBackup returns the step that lets the service write a backup in a directory.
+// shareBackup returns the step that gives the systemd service write access to the backup's directory. It returns nil if
+// the backup is not in a directory, or the cluster is local.
 func shareBackup(d *clusterdir.Dir, members []clusterdir.Member) []step {
 	dir, isDir := objectstore.LocalDir(d.BackupURL())
 	if !isDir || d.Local {
@@ -31,7 +32,8 @@ func shareBackup(d *clusterdir.Dir, members []clusterdir.Member) []step {
 		}}}
 }
 
-// checkSettings returns the step that finds a mistake in the operator's own settings, which only troupe can judge.
+// checkSettings returns the step that runs `troupe check` on the operator's own settings, because only the daemon can
+// validate them. It returns nil if the operator has added no settings.
 func checkSettings(d *clusterdir.Dir, members []clusterdir.Member) []step {
 	if !d.HasOwnSettings() {
 		return nil

@@ -13,19 +13,20 @@ import (
 	"troupe/cmd/troupectl/internal/clusterdir"
 )
 
-// result is the output of every command.
+// result is the output of init and of each cert subcommand.
 type result struct {
 	Summary      string                   `json:"summary,omitempty"`
 	Certificates []clusterdir.Certificate `json:"certificates"`
-	// Apply is the command that takes the steps on the hosts.
+	// Apply is the `troupectl apply` command line that performs Steps on the hosts automatically.
 	Apply    string   `json:"apply,omitempty"`
 	Steps    []step   `json:"steps,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
-	// incomplete fails a command that has made its change, and has still not achieved its purpose.
+	// incomplete is an error with which the command exits after printing its result. It is set if the command has made its
+	// change, but that change may not achieve its purpose.
 	incomplete error
 }
 
-// offering adds apply to steps that run on hosts.
+// offering returns r with Apply set, if any of its steps runs on a host. flags is appended to the apply command.
 func (r result) offering(d *clusterdir.Dir, flags string) result {
 	if slices.ContainsFunc(r.Steps, func(s step) bool { return len(s.On) > 0 }) {
 		r.Apply = withDir(d, "troupectl apply"+flags)
@@ -96,7 +97,8 @@ func state(c clusterdir.Certificate) string {
 	return fmt.Sprint(daysLeft(c), " days left")
 }
 
-// keyWarnings names the clients whose key is not in the directory, because a renewal does not replace a lost one.
+// keyWarnings returns a warning for each renewed client whose private key is not in the cluster directory. A renewal
+// keeps the old key, so it does not help a client whose key is lost.
 func keyWarnings(d *clusterdir.Dir, renewed []clusterdir.Certificate) (warnings []string) {
 	for _, c := range renewed {
 		if c.Kind == clusterdir.Client && d.LacksKey(c) {
@@ -129,7 +131,8 @@ func memberWarnings(d *clusterdir.Dir) (warnings []string) {
 	return warnings
 }
 
-// mayCall reports whether one of the hosts can be the source of a call to peer. A name may have either IP version.
+// mayCall reports whether one of hosts has the same IP version as peer, and so can be the source address of a
+// connection to it. A DNS name is assumed to match, because it may resolve to either version.
 func mayCall(hosts []string, peer string) bool {
 	to, err := netip.ParseAddr(peer)
 	return err != nil || slices.ContainsFunc(hosts, func(host string) bool {
