@@ -19,8 +19,9 @@ func HasContinuousBackup(dataDir string) bool {
 	return false
 }
 
-// warnOfBackup is for the restore of a member's database. --force-new-cluster refuses data that is behind its backup,
-// but a restored cluster has a new ID, and starts regardless.
+// warnOfBackup warns if database, the file being restored, belongs to a member that has a continuous backup, because
+// that backup may hold later writes. --force-new-cluster rejects data that is behind its backup, but a restored cluster
+// has a new ID, and starts without that check.
 func warnOfBackup(w io.Writer, database string) {
 	if dataDir := filepath.Join(database, "../../.."); HasContinuousBackup(dataDir) {
 		fmt.Fprintf(w, "Warning: this member has a continuous backup, which may hold later writes. Unless you have "+

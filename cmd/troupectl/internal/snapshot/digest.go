@@ -13,23 +13,24 @@ import (
 	"troupe/proto"
 )
 
-// tombstoneKeyBytes is the length of a deletion's key in the key bucket: a revision and a mark.
+// tombstoneKeyBytes is the length of a tombstone's key in bbolt's key bucket: a 17-byte revision and a marker byte.
 const tombstoneKeyBytes = 18
 
-// digest has the figures of "etcdutl snapshot status".
+// digest holds the figures that "etcdutl snapshot status" prints.
 type digest struct {
 	// Keys counts the keys that exist at the backup's revision.
 	Keys int `json:"keys"`
 	// Hash is the CRC32-C of every bucket's name, keys and values.
 	Hash uint32 `json:"hash"`
 
-	// lastRevision is that of the newest record, or 0. usedBytes is the size of the database up to its last page.
+	// lastRevision is the revision of the newest record, or 0. usedBytes is the size of the database up to its last page.
 	lastRevision, usedBytes int64
-	// storageVersion is empty before etcd 3.6.
+	// storageVersion is empty for a database from before etcd 3.6.
 	storageVersion string
 }
 
-// readDigest needs memory for the names of all keys. The file must have been verified, because bbolt trusts its pages.
+// readDigest reads every record of the database at path to compute its digest. It holds the names of all keys in
+// memory. The caller must have verified the file, because bbolt does not check its pages for corruption.
 func readDigest(ctx context.Context, path string) (digest, error) {
 	db, err := bbolt.Open(path, 0, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {

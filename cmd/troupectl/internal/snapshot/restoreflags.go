@@ -50,7 +50,7 @@ func (o *RestoreFlags) Add(f *pflag.FlagSet) {
 	f.Duration("timeout", 0, "No effect; accepted for scripts written for etcdutl")
 }
 
-// Complete refuses flags that contradict each other, and fills in those that were not given.
+// Complete rejects flags that contradict each other, and fills in the values of flags that were not given.
 func (o *RestoreFlags) Complete(warnings io.Writer) error {
 	if err := o.chooseBump(); err != nil || !o.flags.Changed("config-file") {
 		return err
@@ -61,7 +61,8 @@ func (o *RestoreFlags) Complete(warnings io.Writer) error {
 func (o *RestoreFlags) chooseBump() error {
 	chosen := o.flags.Changed("bump-revision")
 	switch {
-	// A member's database may get no default bump, and so could not be marked.
+	// --mark-compacted alone normally relies on the default bump. With --skip-hash-check, the file may be a member's
+	// database, which may get no default bump, so there would be no bumped revision to mark as compacted.
 	case o.markCompacted != (o.BumpRevision > 0) && (chosen || o.SkipHashCheck):
 		return errors.New("--mark-compacted and a positive --bump-revision must be used together")
 	case !chosen && !o.markCompacted && o.flags.Changed("mark-compacted"):
@@ -73,7 +74,9 @@ func (o *RestoreFlags) chooseBump() error {
 	return nil
 }
 
-// readConfigFile leaves out the file's token, with which a chosen bump would give the old cluster's IDs.
+// readConfigFile fills in the flags that were not given from --config-file. It ignores the file's
+// initial-cluster-token. With that token and an explicit --bump-revision, the restored cluster would get the old
+// cluster's IDs.
 func (o *RestoreFlags) readConfigFile(warnings io.Writer) error {
 	file, err := configfile.Read(o.configFile)
 	if err != nil {
@@ -96,10 +99,10 @@ func (o *RestoreFlags) readConfigFile(warnings io.Writer) error {
 				"in this directory\n", cli.Text(file.Path))
 		}
 		if value != "" {
-			_ = o.flags.Set(key, value) // any string is valid
+			_ = o.flags.Set(key, value) // cannot fail, because these flags accept any string
 		}
 	}
-	if !o.flags.Changed("initial-cluster") { // the daemon's default
+	if !o.flags.Changed("initial-cluster") { // use the same default as the daemon
 		o.InitialCluster = o.Name + "=" + strings.ReplaceAll(o.PeerURLs, ",", ","+o.Name+"=")
 	}
 	return nil

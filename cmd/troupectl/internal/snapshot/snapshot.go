@@ -31,7 +31,7 @@ type report struct {
 	Path     string `json:"path"`
 	Endpoint string `json:"endpoint,omitempty"`
 	snapshotfile.Info
-	*digest // only of verify
+	*digest // set only by verify
 }
 
 func verifyCommand(e *cli.Env) *cobra.Command {
