@@ -8,7 +8,8 @@ import (
 	"unicode"
 )
 
-// The reasons why a session does not open, or has ended. They are wrapped with the host and the remedy.
+// These errors are the reasons why a session cannot be opened, or has ended. They are returned wrapped with the host's
+// name and a remedy.
 var (
 	ErrBadName     = errors.New("not a host name or an address")
 	ErrUnreachable = errors.New("no login over ssh")
@@ -18,10 +19,10 @@ var (
 	ErrSameMachine = errors.New("the same machine")
 )
 
-// ErrTimeout says that the host has killed a command at its limit.
+// ErrTimeout means that the host has killed a command because it reached its Command.Limit.
 var ErrTimeout = errors.New("a command still hung")
 
-// ExitError says that a command ran and failed. The session goes on.
+// ExitError means that a command ran and exited with a status other than 0. The session remains usable.
 type ExitError struct {
 	Host   string
 	Status int
@@ -32,7 +33,7 @@ func (e *ExitError) Error() string {
 	return fmt.Sprintf("%s: exit status %d%s", e.Host, e.Status, quote(e.Stderr))
 }
 
-// loginRemedy returns what to do about ssh's complaint.
+// loginRemedy returns advice for a failed login, chosen by complaint, the text that ssh wrote to standard error.
 func loginRemedy(host, complaint string) string {
 	switch {
 	case strings.Contains(complaint, "HOST IDENTIFICATION HAS CHANGED"):
@@ -47,7 +48,8 @@ func loginRemedy(host, complaint string) string {
 	}
 }
 
-// quote returns the last lines of a program's complaint, to be appended to a message. A terminal obeys none of it.
+// quote formats the last lines of a program's error output, to be appended to a message. It replaces unprintable
+// characters, so that the text cannot send control sequences to a terminal.
 func quote(complaint string) string {
 	const most = 8
 	var lines []string

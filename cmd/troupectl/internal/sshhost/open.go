@@ -20,36 +20,38 @@ import (
 var sessionScript string
 
 const (
-	// loginTime bounds the way to the locks, which a hung home directory or directory server can block.
+	// loginTime limits the time to log in and take the locks. A hung home directory or directory server can block a login.
 	loginTime = time.Minute
-	// busyTime bounds the wait for the last command of an earlier session.
+	// busyTime limits the wait for a command that an earlier session has left running.
 	busyTime = 10 * time.Minute
 )
 
-// sshOptions override the user's configuration only where that would break a session or hang it. Several hosts are
-// opened at once, so ssh must ask no questions.
+// sshOptions override only those settings of the user's ssh configuration that could break or hang a session. Sessions
+// to several hosts are opened at once, so ssh must not prompt for anything.
 var sshOptions = []string{"-T", "-o", "BatchMode=yes", "-o", "RemoteCommand=none", "-o", "ClearAllForwardings=yes",
 	"-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=10", "-o", "ServerAliveCountMax=3"}
 
-// hostName matches nothing that ssh takes for an option or a user, or that the shell of a ProxyCommand would expand.
+// hostName matches the host names that are safe to pass to ssh. It excludes anything that ssh would read as an option
+// or a user name, or that the shell of a ProxyCommand would expand.
 var hostName = regexp.MustCompile(`^[\w:][\w.:%-]*$`)
 
 // Dialer opens sessions. Its zero value is ready for use.
 type Dialer struct {
-	// Waiting, if set, is called once when Open waits for the last command of an earlier session.
+	// Waiting, if set, is called once when Open has to wait for a command that an earlier session has left running.
 	Waiting func(host string)
-	// Run, if set, is a random word that all sessions of one run put into their locks. Open then fails with
-	// ErrSameMachine instead of ErrLocked if the run itself holds the lock, under another address.
+	// Run, if set, is a random word that identifies one run of apply. All sessions of the run write it into their locks.
+	// If the same run already holds a host's lock under another address, Open then fails with ErrSameMachine instead of
+	// ErrLocked.
 	Run string
 
-	// Program replaces ssh, LockFile replaces /run/troupe-apply, and Silence the minute after which a host gives up.
-	// They are seams for tests.
+	// Program, LockFile and Silence are for tests. Program replaces ssh, and LockFile replaces /run/troupe-apply. Silence
+	// replaces the minute of inactivity after which the host ends a session.
 	Program  string
 	LockFile string
 	Silence  time.Duration
 }
 
-// Open logs in, becomes root and locks the host. ctx bounds only that; the session lasts until Close.
+// Open logs in, becomes root and locks the host. ctx limits only the opening; the session lasts until Close.
 func (d Dialer) Open(ctx context.Context, host string) (*Session, error) {
 	if !hostName.MatchString(host) {
 		return nil, fmt.Errorf("%q: %w; a user or a port belongs in ~/.ssh/config", host, ErrBadName)
@@ -83,7 +85,7 @@ func start(program, host string) (*Session, error) {
 	s.ssh = exec.Command(program, slices.Concat(sshOptions, []string{"--", host, "bash"})...)
 	s.ssh.Stdout = stdout
 	s.ssh.Stderr = &s.complaint
-	s.ssh.WaitDelay = time.Second // a ControlMaster or a ProxyCommand may keep the standard error open
+	s.ssh.WaitDelay = time.Second // a ControlMaster or a ProxyCommand may keep standard error open
 	if s.requests, err = s.ssh.StdinPipe(); err == nil {
 		err = s.ssh.Start()
 	}
@@ -92,17 +94,17 @@ func start(program, host string) (*Session, error) {
 		return nil, err
 	}
 	go func() {
-		_ = s.ssh.Wait() // the last answer and the complaint say more than the status
+		_ = s.ssh.Wait() // errors are built from the host's last response and ssh's stderr, which explain more
 		close(s.exited)
 	}()
 	return s, nil
 }
 
-// greet follows the host's answers until the session is ready.
+// greet sends the session script and the hello request, and reads the host's responses until the session is ready.
 func (d Dialer) greet(s *Session, silence time.Duration) error {
 	timer := time.AfterFunc(loginTime, s.kill)
 	defer timer.Stop()
-	// If ssh has failed already, so does this write. The missing answer reports that.
+	// This write fails if ssh has already exited. The read below then fails too, and reports the error.
 	_, _ = io.WriteString(s.requests, sessionScript+request("hello", strconv.FormatFloat(silence.Seconds(), 'f', 3, 64),
 		cmp.Or(d.LockFile, "/run/troupe-apply"), administrator()+d.runMark()+s.host))
 	var reached string
@@ -125,10 +127,11 @@ func (d Dialer) greet(s *Session, silence time.Duration) error {
 	}
 }
 
-// runMark stands in the lock before the address under which the session was opened.
+// runMark returns the text that identifies this run in the lock file. It is followed there by the address under which
+// the session was opened.
 func (d Dialer) runMark() string { return ", in run " + cmp.Or(d.Run, "-") + " at " }
 
-// lockedOut explains a lock by the line that its holder has written.
+// lockedOut returns the error for a host that is already locked. holder is the line that the lock's holder has written.
 func (d Dialer) lockedOut(host, holder string) error {
 	if _, rest, own := strings.Cut(holder, d.runMark()); own && d.Run != "" {
 		other, _, _ := strings.Cut(rest, ",")
@@ -138,11 +141,12 @@ func (d Dialer) lockedOut(host, holder string) error {
 		quote(holder))
 }
 
-// refusal explains a session that ended while it was opened, by the last answer that it had reached.
+// refusal returns the error for a session that ended while it was being opened. reached is the verb of the host's last
+// response, which shows how far the login got.
 func (s *Session) refusal(reached string) error {
 	complaint := s.lastWords()
 	switch {
-	case reached == "" || s.ssh.ProcessState.ExitCode() == 255: // ssh's own failures
+	case reached == "" || s.ssh.ProcessState.ExitCode() == 255: // ssh exits with 255 for its own errors
 		return fmt.Errorf("%s: %w%s; %s", s.host, ErrUnreachable, quote(complaint), loginRemedy(s.host, complaint))
 	case reached == "login":
 		return fmt.Errorf("%s: %w%s; let this user run `sudo -n bash` without a password or a terminal, "+
@@ -156,7 +160,7 @@ func (s *Session) refusal(reached string) error {
 	}
 }
 
-// administrator says who holds a lock.
+// administrator returns the local user and machine, which identify the holder of a lock.
 func administrator() string {
 	machine, err := os.Hostname()
 	if err == nil {

@@ -17,40 +17,43 @@ import (
 )
 
 const (
-	// chunkSize must cross the link within the silence that the host allows, which takes 9 kB/s.
+	// chunkSize is the most input that one data request carries. A chunk must arrive within the host's inactivity timeout
+	// of a minute, which requires a link of at least 9 kB/s.
 	chunkSize = 512 << 10
-	// maxOutput bounds each output of a command.
+	// maxOutput limits the size of a command's standard output, and separately of its standard error.
 	maxOutput = 64 << 20
 	// exitTime is how long ssh gets to exit by itself.
 	exitTime = 5 * time.Second
-	// noLimit is the limit of a command that may take any time.
+	// noLimit is the LIMIT of a run request for a command that may take any time.
 	noLimit = "0"
 )
 
-// Session is a root shell on a host, and holds that host's lock. Its calls take turns.
+// Session is a root shell on a host, and holds that host's lock. Concurrent calls run one after the other.
 //
-// A context that ends during a call ends the session. A command that has started still runs to its end.
+// If a call's context ends during the call, the whole session ends. A command that has already started on the host
+// still runs to completion.
 type Session struct {
 	host      string
 	ssh       *exec.Cmd
 	exited    chan struct{}
 	complaint tail
 
-	// calling is held for a whole call, and guards answers and script.
+	// calling is held for a whole call, and guards responses and script.
 	calling   sync.Mutex
 	pipe      *os.File
 	responses *bufio.Reader
-	// script is the one that the host has. bash reads a request byte by byte, so sending it each time would be slow.
+	// script is the script that was last sent to the host. It is sent again only when it changes, because bash reads a
+	// request byte by byte, which is slow.
 	script string
 
-	// sending keeps a keepalive out of another request.
+	// sending serializes writes to requests, so that a keepalive is not written into the middle of another request.
 	sending  sync.Mutex
 	requests io.WriteCloser
 }
 
 // Command is a script for `bash -euo pipefail`. It runs as root in /, with LC_ALL=C and the umask 022.
 type Command struct {
-	// Script should be a constant. What varies belongs in Args, which it finds as "$1" and so on.
+	// Script should be a constant. Pass variable data in Args, which the script reads as "$1", "$2" and so on.
 	Script string
 	// Args are visible to the host's other users.
 	Args []string
@@ -60,7 +63,7 @@ type Command struct {
 	Limit time.Duration
 }
 
-// Output is what a command has left.
+// Output holds the output and the exit status of a command.
 type Output struct {
 	Stdout, Stderr []byte
 	Status         int
@@ -69,8 +72,8 @@ type Output struct {
 // Host returns the name with which the session was opened.
 func (s *Session) Host() string { return s.host }
 
-// Run runs a command. If its status is not 0, Run returns the output and an *ExitError. After its Limit, the
-// error is ErrTimeout, and the session goes on.
+// Run runs a command. If the exit status is not 0, Run returns the output and an *ExitError. If the host kills the
+// command at its Limit, the error is ErrTimeout, and the session remains usable.
 func (s *Session) Run(ctx context.Context, c Command) (Output, error) {
 	const statusKilled = 128 + 9
 	out, err := s.call(ctx, c.Script, "", bytes.NewReader(c.Stdin), func() []string {
@@ -82,14 +85,14 @@ func (s *Session) Run(ctx context.Context, c Command) (Output, error) {
 	return out, err
 }
 
-// Close ends the session. If the host still answers, its lock is free when Close returns.
+// Close ends the session. If the host is still reachable, its lock has been released when Close returns.
 func (s *Session) Close() {
 	s.requests.Close()
 	s.lastWords()
 }
 
-// call sends input to a file, or to memory if that is empty. Then it asks command for the limit and the
-// arguments, and runs the script.
+// call sends input to the host and runs script on it. The host stores the input in file, or in memory if file is "".
+// Only after the input has been sent does call invoke command, which returns the time limit followed by the arguments.
 func (s *Session) call(ctx context.Context, script, file string, input io.Reader, command func() []string,
 ) (Output, error) {
 	s.calling.Lock()
@@ -116,7 +119,7 @@ func (s *Session) exchange(script, file string, input io.Reader, command func() 
 		return Output{}, err
 	}
 	if err := s.stream(input); err != nil {
-		_ = s.send(nil, "input", "") // removes the part that was sent, as the end of the session would
+		_ = s.send(nil, "input", "") // make the host discard the partial input, as it does when a session ends
 		return Output{}, err
 	}
 	if err := s.send(nil, "run", command()...); err != nil {
@@ -161,7 +164,8 @@ func (s *Session) send(data []byte, verb string, words ...string) error {
 	return nil
 }
 
-// request returns a line whose words bash's `printf %b` restores. Each begins with "=", so that none is empty.
+// request encodes a request line. The words are escaped so that bash's `printf %b` decodes them. Each word is prefixed
+// with "=", so that an empty word is not lost.
 func request(verb string, words ...string) string {
 	line := []byte(verb)
 	for _, word := range words {
@@ -177,7 +181,7 @@ func request(verb string, words ...string) string {
 	return string(line) + "\n"
 }
 
-// readResponse returns the host's next line, and skips what its login scripts print.
+// readResponse returns the host's next protocol line. It skips other lines, such as the output of login scripts.
 func (s *Session) readResponse() (verb, rest string, err error) {
 	for {
 		line, err := s.responses.ReadSlice('\n')
@@ -226,7 +230,7 @@ func (s *Session) lost() error {
 		quote(s.lastWords()))
 }
 
-// lastWords ends ssh, and returns its complaint.
+// lastWords gives ssh up to exitTime to exit, then kills it, and returns the end of its standard error.
 func (s *Session) lastWords() string {
 	select {
 	case <-s.exited:
@@ -236,7 +240,7 @@ func (s *Session) lastWords() string {
 	return s.complaint.String()
 }
 
-// kill ends ssh at once, and with it each read and write.
+// kill ends ssh at once, which also makes all pending reads and writes of the session fail.
 func (s *Session) kill() {
 	s.ssh.Process.Signal(os.Kill)
 	s.requests.Close()
