@@ -8,9 +8,9 @@ import (
 	"troupe/cmd/internal/backup/continuous"
 )
 
-// Bounds enclose the revision that the cluster had at some time.
+// Bounds are the lowest and the highest revision that the cluster can have had at a given time.
 type Bounds struct {
-	// Lowest is 0 if the notes do not reach back to that time.
+	// Lowest is 0 if the members' notes do not reach back to the given time.
 	Lowest, Highest int64
 }
 
@@ -21,7 +21,8 @@ func (b Bounds) String() string {
 	return fmt.Sprintf("the cluster had a revision from %d to %d at that time", b.Lowest, b.Highest)
 }
 
-// At returns the bounds for a time. present is a revision that was read after that time.
+// At returns the bounds on the cluster's revision at the time at. present must be a revision that was read after that
+// time. It serves as the upper bound if no note gives one.
 func (t Table) At(at time.Time, present int64) Bounds {
 	reached, _ := slices.BinarySearchFunc(t.notes, at, func(n note, at time.Time) int { return n.reached.Compare(at) })
 	if reached == 0 {
@@ -40,7 +41,7 @@ func (t Table) At(at time.Time, present int64) Bounds {
 	return b
 }
 
-// Reach says where the notes begin, for a time that lies before them.
+// Reach returns a message that states how far back the notes go. It explains why an earlier time cannot be resolved.
 func (t Table) Reach() string {
 	if !t.Known() {
 		return "no member has noted the time of a revision"

@@ -12,7 +12,9 @@ import (
 // meansUTC matches the values of TZ for which UTC is right, even without a database of zones.
 var meansUTC = regexp.MustCompile(`^:?((Etc/)?(UTC|GMT)([+-]?0+)?|/etc/localtime)?$`)
 
-// Parse refuses a local time if Go has silently taken UTC for the variable TZ, as it does for CET-1CEST.
+// Parse parses a time that the user has typed. tz is the value of the TZ variable. Go silently falls back to UTC for a
+// TZ that it cannot load, such as CET-1CEST. In that case Parse rejects any text whose meaning depends on the local
+// zone.
 func Parse(text, tz string, now time.Time) (time.Time, error) {
 	t, err := replay.ParseTime(text, now)
 	if err != nil || now.Location().String() != "UTC" || meansUTC.MatchString(tz) {
@@ -26,7 +28,8 @@ func Parse(text, tz string, now time.Time) (time.Time, error) {
 	return t, nil
 }
 
-// ParseStart is Parse for the start of a list of changes. A time to come, as from a wrong zone, would hide them all.
+// ParseStart is like Parse, for the start time of a list of changes. It rejects a time in the future, which may come
+// from a wrong time zone and would hide all changes.
 func ParseStart(text, tz string, now time.Time) (time.Time, error) {
 	t, err := Parse(text, tz, now)
 	if err == nil && t.After(now) {

@@ -2,7 +2,8 @@ package times
 
 import "time"
 
-// exactSpanMax is the longest span that is shown as one time. Its middle, rounded to a second, is off by less than 3 s.
+// exactSpanMax is the longest Span that is shown as a single time. That time is the span's middle, rounded to a second,
+// and so is wrong by less than 3 s.
 const exactSpanMax = 4 * time.Second
 
 // Span is the period in which a revision was written. An unknown bound is zero.
@@ -19,13 +20,13 @@ func (s Span) Exact() bool {
 // Unknown reports whether the revision may be of any age, as after a restart of all members.
 func (s Span) Unknown() bool { return s.NotBefore.IsZero() }
 
-// Text shows the span in the zone of now. It leaves out the date if the whole span lies on that day.
+// Text formats the span in the time zone of now. It omits the date if the whole span lies on the same day as now.
 func (s Span) Text(now time.Time) string {
 	if s.NotAfter.IsZero() {
 		return "unknown"
 	}
 	earliest := s.NotBefore.In(now.Location())
-	latest := s.NotAfter.In(now.Location()).Add(time.Second - 1) // formatting rounds down
+	latest := s.NotAfter.In(now.Location()).Add(time.Second - 1) // round up, because formatting rounds down
 	switch {
 	case s.NotBefore.IsZero():
 		return "before " + clock(latest, now)
@@ -35,7 +36,7 @@ func (s Span) Text(now time.Time) string {
 	return clock(earliest, now) + " to " + clock(latest, earliest)
 }
 
-// clock formats a time, with its date unless that is the same as the other's.
+// clock formats t, and includes the date only if it differs from the date of other.
 func clock(t, other time.Time) string {
 	if t.Format(time.DateOnly) == other.Format(time.DateOnly) {
 		return t.Format(time.TimeOnly)

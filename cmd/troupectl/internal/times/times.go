@@ -1,5 +1,6 @@
-// Package times tells roughly when a revision was written, from the notes that troupe's voters keep in memory. Each
-// note gives a bound that holds by itself, so a missing member or a gap makes a time less exact, but never wrong.
+// Package times estimates when a revision was written. It uses the notes that troupe's voters keep in memory, each of
+// which records when the member saw a revision. Each note gives a bound that is true by itself, so a missing member or
+// a gap in the notes makes an estimate less exact, but never wrong.
 package times
 
 import (
@@ -16,20 +17,22 @@ import (
 	"troupe/proto"
 )
 
-// note says that a revision existed at reached, and that no later one existed at current, by this machine's clock.
+// note records two facts about a revision: the revision already existed at the time reached, and no later revision
+// existed yet at the time current. Both times are by this machine's clock.
 type note struct {
 	revision         int64
 	reached, current time.Time
 }
 
-// Response is what one endpoint knows. The zero value stands for an endpoint that could not be asked.
+// Response holds the notes from one endpoint. The zero value stands for an endpoint that could not be queried.
 type Response struct {
 	cluster             uint64
 	notes               []note
 	served, unsupported bool
 }
 
-// Failed reports whether the endpoint may know more than it has told.
+// Failed reports whether the request failed, so that the endpoint may have notes that are missing here. An endpoint
+// that does not implement the call has not failed.
 func (a Response) Failed() bool { return !a.served && !a.unsupported }
 
 // Ask reads the notes of the one member that a client is connected to.
@@ -37,7 +40,7 @@ func Ask(ctx context.Context, client *clientv3.Client) Response {
 	var r proto.RevisionTimesResponse
 	sent := time.Now()
 	err := client.ActiveConnection().Invoke(ctx, "/troupe.times.v1.Times/Revisions", &proto.RevisionTimesRequest{}, &r)
-	if cli.RefusedByLearner(err) { // it serves no such call
+	if cli.RefusedByLearner(err) { // learners do not serve this call, so this is no failure
 		return Response{served: true}
 	}
 	if err != nil {
@@ -46,7 +49,8 @@ func Ask(ctx context.Context, client *clientv3.Client) Response {
 	return newResponse(&r, sent, time.Now())
 }
 
-// newResponse turns ages into times. The member took them at some point of the call, so a slow call widens the bounds.
+// newResponse converts the ages in a member's response into times. The member measured the ages at an unknown point
+// between sent and received, so a slow call widens the bounds.
 func newResponse(r *proto.RevisionTimesResponse, sent, received time.Time) Response {
 	a := Response{cluster: r.ClusterId, served: true}
 	for _, n := range r.Notes {
@@ -59,7 +63,7 @@ func newResponse(r *proto.RevisionTimesResponse, sent, received time.Time) Respo
 	return a
 }
 
-// Read connects to each of --endpoints, and merges the answers that arrive before ctx ends.
+// Read queries each of --endpoints, and merges the responses that arrive before ctx ends.
 func Read(ctx context.Context, e *cli.Env) Table {
 	responses := make([]Response, len(e.Endpoints()))
 	cli.Each(e.Endpoints(), func(i int, endpoint string) {
@@ -73,17 +77,18 @@ func Read(ctx context.Context, e *cli.Env) Table {
 	return Merge(responses, time.Now())
 }
 
-// Table has the times of the revisions that existed when it was made. So read the revision first, and then the table.
+// Table holds the times of the revisions that existed when the table was made. So a caller must read a revision from
+// the cluster first, and make the table afterwards.
 type Table struct {
-	// Advice says why times may be missing or vague.
+	// Advice is a message for the user that explains why times may be missing or inexact.
 	Advice string
 
-	// notes ascend in all their fields.
+	// notes is sorted by revision, and the times reached and current ascend too.
 	notes []note
 	made  time.Time
 }
 
-// Merge combines the answers of all endpoints.
+// Merge combines the responses of all endpoints into a Table.
 func Merge(responses []Response, now time.Time) Table {
 	t := Table{made: now, Advice: advise(responses)}
 	var cluster uint64
@@ -95,7 +100,7 @@ func Merge(responses []Response, now time.Time) Table {
 		t.notes = append(t.notes, a.notes...)
 	}
 	slices.SortFunc(t.notes, func(a, b note) int { return cmp.Compare(a.revision, b.revision) })
-	// The members' notes overlap. Each note takes over the tighter bounds of its neighbours.
+	// The notes of different members overlap, so tighten each note with the bounds of its neighbours.
 	for i := 1; i < len(t.notes); i++ {
 		if earlier := t.notes[i-1]; earlier.current.After(t.notes[i].current) {
 			t.notes[i].current = earlier.current
@@ -123,7 +128,7 @@ func advise(responses []Response) string {
 // Known reports whether the table has any time.
 func (t Table) Known() bool { return len(t.notes) > 0 }
 
-// firstFrom returns the index of the first note of a revision or a later one.
+// firstFrom returns the index of the first note whose revision is at least revision.
 func (t Table) firstFrom(revision int64) int {
 	i, _ := slices.BinarySearchFunc(t.notes, revision, func(n note, r int64) int { return cmp.Compare(n.revision, r) })
 	return i
@@ -142,8 +147,9 @@ func (t Table) Of(revision int64) Span {
 	if i > 0 {
 		span.NotBefore = t.notes[i-1].current
 	}
-	// Two members may take their notes within a millisecond, and their clocks drift apart by more than that. So bounds
-	// that cross a little still tell the time. Beyond that, the members contradict each other.
+	// The bounds can cross: two members may take their notes within a millisecond, and their clocks drift apart by more
+	// than that. Bounds that cross only slightly still give the time. If they cross by more than exactSpanMax, the members
+	// contradict each other, and the time is unknown.
 	if span.NotBefore.After(span.NotAfter) {
 		span.NotBefore, span.NotAfter = span.NotAfter, span.NotBefore
 		if !span.Exact() {
@@ -153,11 +159,11 @@ func (t Table) Of(revision int64) Span {
 	return span
 }
 
-// InexactStart is the warning for a start that Since could not place.
+// InexactStart is the warning to print when Since returns a result that is not exact.
 const InexactStart = "The revision at that time is not known, so older changes may be listed too."
 
-// Since returns the first revision that is not proven to be older than start.
-// Unless exact, that revision and later ones may be older by more than a few seconds.
+// Since returns the first revision that is not known to be older than start. If exact is false, that revision and some
+// later ones may be older than start by more than a few seconds.
 func (t Table) Since(start time.Time) (first int64, exact bool) {
 	i, _ := slices.BinarySearchFunc(t.notes, start, func(n note, at time.Time) int { return n.reached.Compare(at) })
 	if i == 0 {
