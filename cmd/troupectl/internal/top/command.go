@@ -19,7 +19,8 @@ import (
 	"troupe/cmd/troupectl/internal/memberlist"
 )
 
-// intervalMin is just above the time for which a member reuses its sample.
+// intervalMin is the shortest --interval. It is just above the time for which a member reuses its last sample of
+// statistics.
 const intervalMin = 500 * time.Millisecond
 
 type viewer struct {

@@ -27,14 +27,14 @@ type page struct {
 	Actors          []actor
 }
 
-// fetch returns the member with fresh data, from the first of its endpoints that answers.
+// fetch returns the member with fresh data, from the first of its endpoints that is reachable.
 func (v *viewer) fetch(ctx context.Context, old member) member {
 	m := old.blank(stateUnreachable, memberlist.NoEndpoint)
 	for i, endpoint := range old.entry.Endpoints {
 		m = v.fetchAt(ctx, old, endpoint)
 		if m.State != stateUnreachable {
 			all := old.entry.Endpoints
-			m.entry.Endpoints = append(all[i:len(all):len(all)], all[:i]...) // start here next time
+			m.entry.Endpoints = append(all[i:len(all):len(all)], all[:i]...) // try this endpoint first next time
 			break
 		}
 	}
@@ -78,8 +78,9 @@ func (v *viewer) fetchAt(ctx context.Context, old member, endpoint string) membe
 	return m
 }
 
-// isEtcd tells etcd from a troupe member whose debug pages are on another port.
+// isEtcd reports whether the endpoint is an etcd member. It uses /metrics to tell etcd from a troupe member whose debug
+// pages are on another port.
 func (v *viewer) isEtcd(ctx context.Context, endpoint string) bool {
-	metrics, _ := v.env.Get(ctx, endpoint, "/metrics") // without them it is not known to be etcd
+	metrics, _ := v.env.Get(ctx, endpoint, "/metrics") // without metrics, the endpoint does not count as etcd
 	return bytes.Contains(metrics, []byte("\netcd_server_version")) && !bytes.Contains(metrics, []byte("\ntroupe_version"))
 }

@@ -21,7 +21,7 @@ const (
 	stateUnreachable state = "unreachable"
 )
 
-// frame is one view of the cluster.
+// frame holds the data for one screen of top.
 type frame struct {
 	Warning string            `json:"warning,omitempty"`
 	Members []member          `json:"members"`
@@ -43,12 +43,12 @@ type member struct {
 	health          health
 	clusterProblems []string
 	actors          []actor
-	load            *loadreport.Report // nil if the member has none
+	load            *loadreport.Report // nil if the member has returned no load report
 	loadError       string
 	fetched         time.Time
 }
 
-// requests covers the time since the member's previous sample.
+// requests holds a member's request rate and latency since its previous sample.
 type requests struct {
 	Rate *float64 `json:"per_second"`
 	P50  float64  `json:"p50_seconds"`
@@ -95,7 +95,8 @@ func (m member) blank(s state, detail string) member {
 	return member{Name: m.entry.Name, ID: m.entry.ID, State: s, Detail: detail, entry: m.entry}
 }
 
-// key identifies a member with its attributes, so that one that has changed counts as new.
+// key identifies a member by its ID, name, learner flag and endpoints. A member for which any of these has changed
+// counts as a new member.
 func (m member) key() string {
 	return fmt.Sprintf("%s %q %t %q", m.ID, m.Name, m.entry.Learner, slices.Sorted(slices.Values(m.entry.Endpoints)))
 }
@@ -104,7 +105,7 @@ func (f *frame) index(m member) int {
 	return slices.IndexFunc(f.Members, func(other member) bool { return other.key() == m.key() })
 }
 
-// setMembers replaces the list, and keeps the data of the members that stay.
+// setMembers replaces the frame's list of members, and keeps the fetched data of the members that remain.
 func (f *frame) setMembers(entries []memberlist.Member) {
 	var members []member
 	for _, entry := range entries {
@@ -124,7 +125,8 @@ func (a actor) urgency() int {
 	return slices.Index([]string{"strained", "job stuck", "full", "stuck"}, a.Condition)
 }
 
-// activity is the order of magnitude of the message rate, so that rows do not swap places in every frame.
+// activity returns the order of magnitude of the actor's message rate. Sorting by the exact rate would make rows swap
+// places in every frame.
 func (a actor) activity() float64 {
 	if a.Rate == nil {
 		return 0
@@ -132,7 +134,7 @@ func (a actor) activity() float64 {
 	return math.Round(math.Log10(1 + *a.Rate))
 }
 
-// rank merges the members' load, and their actors, worst first.
+// rank adds up the load of all members, and merges their actors into one list with the most troubled actors first.
 func (f *frame) rank() {
 	f.sumLoad()
 	f.Actors = []actor{}

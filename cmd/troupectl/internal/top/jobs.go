@@ -7,18 +7,19 @@ import (
 	"time"
 )
 
-// job is a running job of an actor. Older members report none.
+// job is a running job of an actor. Members of older releases report no jobs.
 type job struct {
 	Name          string  `json:"name"`
 	AgeSeconds    float64 `json:"age_seconds"`
 	SilentSeconds float64 `json:"silent_seconds"`
-	// StuckAfterSeconds is 0 for a job that may wait for any time.
+	// StuckAfterSeconds is how long the job may make no progress before it counts as stuck. It is 0 for a job that may
+	// wait indefinitely.
 	StuckAfterSeconds float64 `json:"stuck_after_seconds"`
 	Stuck             bool    `json:"stuck"`
 }
 
-// longJobs counts the jobs that have run for a second and are expected to end. Others would make rows swap places, or
-// stay on top for good.
+// longJobs counts the actor's jobs that have run for at least a second and are expected to end. The count is a sort
+// key. Counting shorter jobs would make rows swap places, and counting endless jobs would keep an actor on top forever.
 func (a actor) longJobs() (n int) {
 	for _, j := range a.Jobs {
 		if j.AgeSeconds >= 1 && j.StuckAfterSeconds > 0 {
@@ -28,7 +29,8 @@ func (a actor) longJobs() (n int) {
 	return n
 }
 
-// jobsSuffix follows the actor's name. Stuck jobs come first, because the screen cuts long lines.
+// jobsSuffix returns the list of running jobs that is printed after the actor's name. Stuck jobs come first, because
+// the screen truncates long lines.
 func (a actor) jobsSuffix() string {
 	var stuck, others []string
 	for _, j := range a.Jobs {
@@ -44,7 +46,7 @@ func (a actor) jobsSuffix() string {
 	return " [" + strings.Join(slices.Concat(stuck, others), "; ") + "]"
 }
 
-// stuckJobNotes has a sentence for each stuck job of the member.
+// stuckJobNotes returns one sentence for each stuck job of the member.
 func (m member) stuckJobNotes() (notes []string) {
 	for _, a := range m.actors {
 		for _, j := range a.Jobs {

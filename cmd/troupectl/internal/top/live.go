@@ -16,20 +16,23 @@ import (
 )
 
 const (
-	// redrawInterval also sets how soon a resize is noticed.
+	// redrawInterval is the time between redraws, and so also the longest delay before a resize is noticed.
 	redrawInterval = 100 * time.Millisecond
-	// listInterval is long because, with a password, each listing is a login.
+	// listInterval is the time between reads of the member list. It is long because, with a password, each read needs a
+	// login.
 	listInterval = 30 * time.Second
-	// overdue is how long after the interval a member's data is still shown.
+	// overdue is how long a member's old data stays on the screen after its next update was due.
 	overdue = 3 * time.Second
 )
 
-// live redraws until the user quits. Each member has at most one request in flight, and none delays another.
+// live redraws the screen until the user quits. At most one request to each member is in flight, and a slow member does
+// not delay the others.
 func (v *viewer) live(ctx context.Context, out *os.File, f frame, known []memberlist.Member) error {
 	ctx, quit := signal.NotifyContext(ctx, syscall.SIGHUP, syscall.SIGQUIT)
 	defer quit()
 	keys := make(chan string)
-	if in, ok := v.env.In.(*os.File); ok && cli.IsTerminal(in) { // otherwise only signals end the program
+	// Read keys only from a terminal. With any other input, only a signal ends the program.
+	if in, ok := v.env.In.(*os.File); ok && cli.IsTerminal(in) {
 		fd := int(in.Fd())
 		before, err := term.MakeRaw(fd)
 		if err != nil {
@@ -41,7 +44,7 @@ func (v *viewer) live(ctx context.Context, out *os.File, f frame, known []member
 			readKeys(ctx, in, keys)
 		}()
 	}
-	fmt.Fprint(out, enterScreen) // draw reports a broken terminal
+	fmt.Fprint(out, enterScreen) // if the terminal is broken, draw reports the error
 	defer fmt.Fprint(out, leaveScreen)
 	s := screen{out: out}
 	results, lists, inFlight := make(chan member), make(chan []memberlist.Member), map[string]bool{}
@@ -79,7 +82,8 @@ func (v *viewer) live(ctx context.Context, out *os.File, f frame, known []member
 	}
 }
 
-// refreshMembers follows membership changes, also after the members in --endpoints have left.
+// refreshMembers periodically sends the current member list to lists. If --endpoints fail, for example because those
+// members have left the cluster, it asks the other known members.
 func (v *viewer) refreshMembers(ctx context.Context, known []memberlist.Member, lists chan<- []memberlist.Member) {
 	for actors.Pause(ctx, listInterval) == nil {
 		members, err := memberlist.Find(ctx, v.env, v.env.Endpoints())

@@ -8,7 +8,8 @@ import (
 	"troupe/proto/loadreport"
 )
 
-// sumLoad adds up the members' clients and prefixes, and lists the connections of all.
+// sumLoad sets f.Load. It adds up the load of each client and each prefix over all members, and lists the connections
+// of all members.
 func (f *frame) sumLoad() {
 	sum := loadreport.Report{Clients: []loadreport.Row{}, Connections: []loadreport.Row{}, Prefixes: []loadreport.Row{}}
 	for _, m := range f.Members {
@@ -20,8 +21,9 @@ func (f *frame) sumLoad() {
 	f.Load = sum
 }
 
-// loadLines returns a heading and the rows. The columns have fixed widths, so that tables line up. A narrow screen has
-// only the load and the figure that the rows are sorted by, which leaves room for the names.
+// loadLines formats a table of load as a heading and one line for each row. The columns have fixed widths, so that
+// several tables line up. On a narrow screen, the only figures are the load and the figure that the rows are sorted by,
+// which leaves space for the names.
 func (f *frame) loadLines(title string, rows []loadreport.Row, width int) []string {
 	columns := "%4s %7s %10s %10s %8s %6s  %s"
 	if width < wideColumns {

@@ -10,9 +10,11 @@ import (
 )
 
 const (
-	// enterScreen selects the alternate screen, hides the cursor, and turns off wrapping, which wide characters cause.
+	// enterScreen selects the alternate screen, hides the cursor, and turns off line wrapping, because wide characters
+	// could make a line wrap.
 	enterScreen = "\x1b[?1049h\x1b[?25l\x1b[?7l"
-	// leaveScreen clears first, because after a resize tmux carries long lines over to the main screen.
+	// leaveScreen undoes enterScreen. It clears the screen first, because after a resize tmux would carry long lines over
+	// to the main screen.
 	leaveScreen = "\x1b[H\x1b[2J\x1b[?7h\x1b[?25h\x1b[?1049l"
 
 	bold, reverse, red, yellow, reset = "\x1b[1m", "\x1b[7m", "\x1b[31m", "\x1b[33m", "\x1b[m"

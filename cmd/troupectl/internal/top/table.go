@@ -13,7 +13,8 @@ import (
 
 const (
 	barWidth = 5
-	// Below wideColumns, names are shorter and the fill has no bar, so that the tables fit 80 columns.
+	// On a screen narrower than wideColumns, names are shortened further and the FILL column has no bar, so that the
+	// tables fit into 80 columns.
 	wideColumns                = 110
 	nameWidth, narrowNameWidth = 24, 10
 	// unlimited is the width of output that is not a terminal.
@@ -46,7 +47,7 @@ func (f *frame) memberLines(width int) []string {
 	return table(rows)
 }
 
-// problemLines explains what is wrong, in full and wrapped at the width.
+// problemLines returns the full text of all problems of the members and the cluster, wrapped at width.
 func (f *frame) problemLines(width int) []string {
 	var notes, cluster []string
 	for _, m := range f.Members {
@@ -97,7 +98,8 @@ func (f *frame) actorLines(width int) []string {
 	return table(rows)
 }
 
-// actorName replaces a peer's ID by its name.
+// actorName returns the actor's name for display. In the name of a raft peer's actor, it replaces the member ID with
+// the member's name.
 func (f *frame) actorName(a actor, width int) string {
 	for _, m := range f.Members {
 		if rest, ok := strings.CutPrefix(a.Name, "raft/peer/"+m.ID); ok && (rest == "" || rest[0] == '/') {

@@ -8,7 +8,7 @@ import (
 	"troupe/proto/loadreport"
 )
 
-// A view is the tables below the members.
+// These constants are the views. A view selects the tables that are shown below the list of members.
 const (
 	viewOverview = iota
 	viewClients
@@ -22,7 +22,7 @@ var views = []string{"overview", "clients", "connections", "prefixes", "actors"}
 // orders are the figures by which the tables of load can be sorted.
 var orders = []struct {
 	name string
-	// columns selects the cells of loadLines that show the figure.
+	// columns is the part of loadLines' format string that prints this figure on a narrow screen.
 	columns string
 	figure  func(loadreport.Rates) float64
 }{
@@ -40,7 +40,8 @@ func orderNames() (names []string) {
 	return names
 }
 
-// overviewRows leaves room for some actors on a screen of 24 lines.
+// overviewRows is the number of rows of each load table in the overview. It leaves space for some actors on a screen of
+// 24 lines.
 const overviewRows = 3
 
 // choice is what the user has chosen to see.
@@ -61,7 +62,7 @@ func choose(view, order string) (choice, error) {
 	return c, nil
 }
 
-// press applies a key, as nextKey returns it.
+// press updates the choice for one key press, as returned by nextKey.
 func (c *choice) press(key string) {
 	switch key {
 	case "1", "2", "3", "4", "5":
@@ -79,7 +80,7 @@ func (c *choice) press(key string) {
 	}
 }
 
-// legend names the choice, and the keys that change it.
+// legend returns the text for the title line: the current view and order, and the keys that change them.
 func (c *choice) legend() string {
 	return "Tab: " + views[c.view] + "  s: by " + orders[c.order].name + "  j/k  q quits"
 }
