@@ -18,8 +18,8 @@ const decoderTimeout = 10 * time.Second
 
 var errTooMuchOutput = fmt.Errorf("it printed more than %d MiB", shownBytesMax>>20)
 
-// Decoder is a shell command that reads a value and prints it in a readable form. The empty one is built in: it
-// turns Kubernetes' objects into YAML, and changes no other value.
+// Decoder is a shell command that reads a value and prints it in a readable form. The empty Decoder selects the
+// built-in decoding, which turns Kubernetes objects into YAML and leaves other values unchanged.
 type Decoder string
 
 // AddFlag adds --decoder.
@@ -58,8 +58,8 @@ func (d Decoder) Decode(ctx context.Context, value []byte) ([]byte, error) {
 	return value, fmt.Errorf("the decoder failed (%w)", err)
 }
 
-// Diff compares the decoded values. It compares the stored ones if the decoder hides their difference, or fails, in
-// which case it also returns the error.
+// Diff returns the diff of the decoded values. It falls back to the stored values if both decode to the same text, or
+// if the decoder fails. In the latter case it also returns the decoder's error.
 func (d Decoder) Diff(ctx context.Context, before, after []byte) ([]string, error) {
 	from, err := d.Decode(ctx, before)
 	if err != nil {

@@ -7,7 +7,8 @@ import (
 	"syscall"
 )
 
-// killChildrenOnCancel keeps a decoder that hangs from leaving a process behind for each value.
+// killChildrenOnCancel makes a cancellation kill the command's whole process group. Otherwise a decoder that hangs
+// would leave a process behind for each value.
 func killChildrenOnCancel(process *exec.Cmd) {
 	process.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	process.Cancel = func() error { return syscall.Kill(-process.Process.Pid, syscall.SIGKILL) }

@@ -12,8 +12,8 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-// Display holds a command's --decode, --decoder and --diff. It warns of each value that the decoder refuses, and goes
-// on.
+// Display holds a command's --decode, --decoder and --diff flags. If the decoder fails on a value, Display prints a
+// warning and shows the value as stored.
 type Display struct {
 	Decoder Decoder
 	Diffs   bool
@@ -23,7 +23,7 @@ type Display struct {
 	failures   int
 }
 
-// AddFlags adds all three flags.
+// AddFlags adds --decode, --decoder and --diff.
 func (d *Display) AddFlags(cmd *cobra.Command) {
 	d.AddDecodingFlags(cmd)
 	cmd.Flags().BoolVar(&d.Diffs, "diff", false, "show how each value changes, line by line")
@@ -39,7 +39,8 @@ func (d *Display) AddDecodingFlags(cmd *cobra.Command) {
 // AskedToDecode reports whether a flag demands decoded values.
 func (d *Display) AskedToDecode() bool { return d.Decoder != "" || d.decode }
 
-// Decodes reports whether values are decoded. Scripts rely on the stored bytes, so a pipe gets those by default.
+// Decodes reports whether values are shown decoded. Without a flag, they are decoded only for plain output to a
+// terminal, because scripts that read a pipe rely on the stored bytes.
 func (d *Display) Decodes(e *cli.Env) bool {
 	if d.AskedToDecode() {
 		return true
@@ -48,7 +49,8 @@ func (d *Display) Decodes(e *cli.Env) bool {
 	return !turnedOff && e.Terminal() && e.Plain() && !e.Hex()
 }
 
-// Check refuses the output formats that promise the stored bytes.
+// Check returns an error if --decode, --decoder or --diff is combined with an output format that must contain the
+// stored bytes.
 func (d *Display) Check(e *cli.Env) error {
 	if (d.AskedToDecode() || d.Diffs) && (!e.Plain() || e.Hex()) {
 		return errors.New("--decode, --decoder and --diff print text; leave out --hex and -w json, fields or protobuf")
@@ -66,7 +68,8 @@ func (d *Display) Value(ctx context.Context, e *cli.Env, key, value []byte) []by
 	return decoded
 }
 
-// Diff returns the lines to print below a key. They are indented and escaped, so that none passes for another key's.
+// Diff returns the lines to print below a key to show how its value changes. The lines are indented and escaped, so
+// that a value's content cannot be mistaken for the line of another key.
 func (d *Display) Diff(ctx context.Context, e *cli.Env, key, before, after []byte) string {
 	if !d.Decodes(e) {
 		return indentLines(Diff(before, after))
@@ -76,7 +79,8 @@ func (d *Display) Diff(ctx context.Context, e *cli.Env, key, before, after []byt
 	return indentLines(lines)
 }
 
-// Below returns a decoded object as lines to print below its key, like those of Diff.
+// Below formats a decoded object as lines to print below its key, indented and escaped in the same way as by
+// Display.Diff.
 func Below(object []byte) string {
 	return indentLines(strings.Split(strings.TrimSuffix(string(object), "\n"), "\n"))
 }
@@ -89,7 +93,7 @@ func indentLines(lines []string) string {
 	return text.String()
 }
 
-// Err reports whether any value was shown undecoded, although a flag asked to decode it.
+// Err returns an error if any value was shown undecoded, although a flag asked to decode it.
 func (d *Display) Err() error {
 	if d.failures > 0 && d.AskedToDecode() {
 		return fmt.Errorf("values that the decoder failed on: %d", d.failures)

@@ -6,7 +6,8 @@ import (
 	"troupe/cmd/troupectl/internal/kube"
 )
 
-// DecodeForSearch is Decode, and also returns the strings that a Kubernetes object's YAML does not show as they are.
+// DecodeForSearch is like Decode. For a Kubernetes object, the built-in decoder also returns the original text of the
+// strings that the YAML shows escaped or in base64.
 func (d Decoder) DecodeForSearch(ctx context.Context, value []byte) ([]byte, []kube.Escaped, error) {
 	if d == "" {
 		return kube.DecodeWithEscaped(value)
