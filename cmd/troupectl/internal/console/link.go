@@ -9,7 +9,8 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-// link is a URL relative to the token. Keys stand in its query, because browsers clean ".." and "//" from paths.
+// link is the URL of a console page, relative to the path segment with the console's access token. An etcd key always
+// goes into the query, because browsers remove ".." and "//" from paths.
 type link struct {
 	page  string
 	query url.Values
@@ -21,7 +22,7 @@ func folderLink(prefix string) link { return linkTo("keys").With("prefix", prefi
 func lockLink(key string) link      { return linkTo("lock").With("prefix", folderOf(key)) }
 func leaseLink(id int64) link       { return linkTo("lease").With("id", strconv.FormatInt(id, 16)) }
 
-// With sets a parameter, or removes it if the value is empty.
+// With returns a copy of the link in which a query parameter is set. An empty value removes the parameter.
 func (l link) With(name, value string) link {
 	query := url.Values{}
 	maps.Copy(query, l.query)
@@ -32,7 +33,7 @@ func (l link) With(name, value string) link {
 	return link{l.page, query}
 }
 
-// Without removes parameters.
+// Without returns a copy of the link without the named query parameters.
 func (l link) Without(names ...string) link {
 	for _, name := range names {
 		l = l.With(name, "")
@@ -40,7 +41,7 @@ func (l link) Without(names ...string) link {
 	return l
 }
 
-// At sets a parameter to a revision, or removes it if that is 0.
+// At returns a copy of the link in which a query parameter is set to a revision. Revision 0 removes the parameter.
 func (l link) At(name string, revision int64) link {
 	if revision == 0 {
 		return l.With(name, "")
@@ -51,7 +52,7 @@ func (l link) At(name string, revision int64) link {
 // On returns the link to another page with the same parameters.
 func (l link) On(page string) link { return link{page, l.query} }
 
-// Get returns a parameter.
+// Get returns the value of a query parameter, or "" if the link has no such parameter.
 func (l link) Get(name string) string { return l.query.Get(name) }
 
 func (l link) String() string {
@@ -61,7 +62,7 @@ func (l link) String() string {
 	return l.page + "?" + strings.ReplaceAll(l.query.Encode(), "%2F", "/")
 }
 
-// folderOf returns a key up to its last slash.
+// folderOf returns the part of key up to and including the last slash, or "" if key has no slash.
 func folderOf(key string) string { return key[:strings.LastIndexByte(key, '/')+1] }
 
 // label is a link with its text.
@@ -70,7 +71,9 @@ type label struct {
 	Link link
 }
 
-// breadcrumbs links to each folder in a name. The rest is the last one.
+// breadcrumbs splits name, a key or a prefix, after each slash, and returns a link for each part. Each link leads to
+// the listing of the prefix that ends with that part. If name has more than crumbsMax parts, the last link gets all the
+// rest.
 func breadcrumbs(name string, revision int64) (crumbs []label) {
 	const crumbsMax = 16
 	end := 0
@@ -83,7 +86,8 @@ func breadcrumbs(name string, revision int64) (crumbs []label) {
 	return crumbs
 }
 
-// typeable returns a key as it is typed into a field: as a Go string literal if a field cannot hold it.
+// typeable returns the text that represents key in an input field. That is the key itself, unless the key contains
+// unprintable characters or begins with a quote. Such a key is written as a Go string literal.
 func typeable(key string) string {
 	if cli.Text(key) != key || strings.HasPrefix(key, `"`) {
 		return strconv.Quote(key)

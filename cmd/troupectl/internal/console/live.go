@@ -18,16 +18,19 @@ import (
 	"troupe/cmd/troupectl/internal/listing"
 )
 
-// A page gets its updates over a websocket, of which browsers allow more than six. Each socket has one watch, on just
-// the range that the page shows, and both end together. The browser then opens another, from the revision it has got.
+// A page gets its live updates over a websocket. Browsers allow only six HTTP connections to a host, but more
+// websockets. Each websocket has one watch, on exactly the key range that the page shows. When either the websocket or
+// the watch ends, the other ends too. The browser then opens a new websocket, which continues at the first revision
+// that the browser has not received.
 
 const (
-	// updateInterval merges events, so that a busy key costs the browser no more than a quiet one. An update without
-	// changes shows that the socket is alive.
+	// updateInterval is the time between two updates to the browser. The events of one interval are merged, so that a busy
+	// key costs the browser no more than a quiet key. An update is also sent if nothing has changed, to show that the
+	// websocket is alive.
 	updateInterval = 300 * time.Millisecond
-	// sendTimeout ends the watch of a browser that has stopped reading.
+	// sendTimeout limits each write to the websocket, so that the watch ends if the browser has stopped reading.
 	sendTimeout = 10 * time.Second
-	// pendingRowsMax bounds the memory of an update.
+	// pendingRowsMax is the most rows that one update may contain. It bounds the update's memory.
 	pendingRowsMax = 2000
 )
 
@@ -35,29 +38,35 @@ var errTooManyRows = errors.New("too many rows have changed")
 
 // update is a message to the browser.
 type update struct {
-	// Next is the first revision that the browser has not got. It is a string, because JavaScript's numbers are floats.
+	// Next is the first revision that the browser has not received. It is a string in JSON, because JavaScript's numbers
+	// are floats.
 	Next int64 `json:"next,string,omitempty"`
-	// Changed says that there were events. Rows has them by ID, unless the page shows a single key.
+	// Changed is true if there were events since the previous update. Rows contains the changed table rows by their ID,
+	// and stays empty if the page shows a single key.
 	Changed bool                  `json:"changed,omitempty"`
 	Rows    map[string]*rowUpdate `json:"rows,omitempty"`
-	// Problem is the last message of a socket. Final means that another would fail too.
+	// Problem tells the user why the updates have ended, and is set only in a websocket's last message. Final means that a
+	// new websocket would fail too.
 	Problem string `json:"problem,omitempty"`
 	Final   bool   `json:"final,omitempty"`
 }
 
 type rowUpdate struct {
-	// Markup is empty for a deleted key.
+	// Markup is the row's new HTML. It is empty for a deleted key.
 	Markup string `json:"markup,omitempty"`
-	// Added is the number of keys created in the row, less those deleted.
+	// Added is the number of keys that were created in the row, minus the number that were deleted. A row can stand for a
+	// whole folder.
 	Added int64 `json:"added"`
 
 	row     row
 	deleted bool
 }
 
-// follow makes a page of the present live, from the revision that it shows. One without a quorum waits for it.
+// follow turns on live updates for the page, beginning after revision, which is the revision that the page shows. It
+// does nothing for a page of a past revision. If there is no quorum, the updates begin when the quorum returns.
 func (v *visit) follow(shown link, revision int64) {
-	if v.Revision == 0 && !v.askedWhoCan() { // each change of a key would read all users and roles again
+	// A page that lists who may use a key is not live, because each change would read all users and roles again.
+	if v.Revision == 0 && !v.askedWhoCan() {
 		v.Live = shown.On("live").With("page", shown.page).At("next", revision+1).String()
 	}
 }
@@ -68,10 +77,11 @@ func (v *visit) live() error {
 		return err
 	}
 	var socket *websocket.Conn
-	// The handshake's SHA-1 protects nothing.
+	// The websocket handshake uses SHA-1, which strict FIPS 140 mode forbids. That is safe to allow, because the hash
+	// protects nothing here.
 	fips140.WithoutEnforcement(func() { socket, err = websocket.Accept(v.w, v.r, nil) })
 	if err != nil {
-		return nil // Accept has responded
+		return nil // Accept has already sent an error response
 	}
 	defer socket.CloseNow()
 	v.ctx = socket.CloseRead(v.ctx)
@@ -85,7 +95,7 @@ func (v *visit) live() error {
 		err = v.stream(next, send)
 	}
 	if send(v.farewell(err)) == nil {
-		_ = socket.Close(websocket.StatusNormalClosure, "") // waits until the browser has the message
+		_ = socket.Close(websocket.StatusNormalClosure, "") // Close waits until the browser has the last message
 	}
 	return nil
 }
@@ -106,13 +116,13 @@ func (v *visit) farewell(err error) update {
 	return update{Problem: "The connection to the cluster is lost."}
 }
 
-// delivery is what the watch reports.
+// delivery is one batch of events from the watch, together with the first revision that the watch has not reported yet.
 type delivery struct {
 	events []*clientv3.Event
 	next   int64
 }
 
-// stream sends updates until the watch or the socket fails.
+// stream watches the page's keys from revision next, and sends updates until the watch or the websocket fails.
 func (v *visit) stream(next int64, send func(update) error) error {
 	from, end := v.query().Bounds()
 	if v.Here.Get("page") == "key" {
@@ -120,7 +130,7 @@ func (v *visit) stream(next int64, send func(update) error) error {
 	}
 	if now, err := v.get(from, clientv3.WithCountOnly()); err != nil {
 		return err
-	} else if now.Header.Revision < next-1 { // the watch would wait in silence
+	} else if now.Header.Revision < next-1 { // a watch on a future revision would wait without an error
 		return rpctypes.ErrFutureRev
 	}
 	ctx, cancel := context.WithCancelCause(v.ctx)
@@ -163,7 +173,8 @@ func (v *visit) stream(next int64, send func(update) error) error {
 	}
 }
 
-// merge makes rows from the events alone, without a read.
+// merge adds the events of d to the pending update u. It builds the table rows from the events alone, and reads nothing
+// from the cluster.
 func (v *visit) merge(u *update, d delivery) error {
 	u.Next = d.next
 	u.Changed = u.Changed || len(d.events) > 0

@@ -13,18 +13,19 @@ import (
 	"troupe/cmd/troupectl/internal/search"
 )
 
-// This file alone makes HTML outside the templates. Every byte of a key or a value in it passes through writeText.
+// This is the only file that produces HTML outside the templates. Every byte of a key or a value that it puts into HTML
+// passes through writeText, which escapes it.
 
 const (
 	diffLinesMax = 2000
 	// diffContextBytes is how much of a long line is shown on each side of its change.
 	diffContextBytes = 300
-	// colouredMax is how many names and strings of a value get a colour.
+	// colouredMax is the most field names and strings that get a colour in one value.
 	colouredMax = 20000
 )
 
-// writeText escapes text for HTML. What would be invisible or reorder its neighbours becomes a marked Go escape, except
-// for the characters in keep.
+// writeText writes text to out, escaped for HTML. A character that would be invisible, or would reorder the text around
+// it, is written as a Go escape sequence inside an <i> element. The characters in keep are exempt from that.
 func writeText(out *strings.Builder, text, keep string) {
 	visible := func(r rune) bool {
 		return r != utf8.RuneError && (unicode.IsGraphic(r) || strings.ContainsRune(keep, r))
@@ -45,14 +46,14 @@ func writeElement(out *strings.Builder, open, text, end string) {
 	out.WriteString(end)
 }
 
-// nameMarkup shows a key or another name on one line.
+// nameMarkup returns the HTML that shows a key or another name on one line.
 func nameMarkup(name string) template.HTML {
 	var out strings.Builder
 	writeText(&out, name, "")
 	return template.HTML("<bdi>" + out.String() + "</bdi>")
 }
 
-// excerptMarkup marks the match in a name or a line.
+// excerptMarkup returns the HTML for a search result in a name or in a line of a value, with the match highlighted.
 func excerptMarkup(e search.Excerpt) template.HTML {
 	var out strings.Builder
 	writeText(&out, e.Before, "")
@@ -69,10 +70,10 @@ func textMarkup(text string) template.HTML {
 	return template.HTML(out.String())
 }
 
-// valueMatch is where a search's text stands in a value.
+// valueMatch is the range of bytes in a value that a search has matched.
 type valueMatch struct{ start, end int }
 
-// locate returns nil without a pattern or a match.
+// locate returns the first match of pattern in value. It returns nil if pattern is nil or does not match.
 func locate(pattern *search.Pattern, value []byte) *valueMatch {
 	if pattern == nil {
 		return nil
@@ -87,9 +88,10 @@ func locate(pattern *search.Pattern, value []byte) *valueMatch {
 	return &valueMatch{start, end}
 }
 
-// hexMarkup shows a hex dump. It marks a match, which may be nil, in the column of characters.
+// hexMarkup returns the HTML for a hex dump of value. If m is not nil, the match is highlighted in the dump's column of
+// characters.
 func hexMarkup(value []byte, m *valueMatch) template.HTML {
-	// The layout is that of hex.Dump.
+	// These constants describe the layout of hex.Dump's output.
 	const rowBytes, rowWidth, charactersAt = 16, 79, 61
 	dump := hex.Dump(value)
 	var out strings.Builder
@@ -110,7 +112,9 @@ func hexMarkup(value []byte, m *valueMatch) template.HTML {
 	return template.HTML(out.String())
 }
 
-// mark shows a text with its match, to which the page scrolls. That line has no colours: a match can cut a string.
+// mark returns the HTML for text, with the match highlighted so that the page scrolls to it. markup colours all lines
+// but those of the match. Those lines stay plain, because the match may begin or end inside a string that markup would
+// colour as a whole.
 func (m *valueMatch) mark(text string, markup func(string) template.HTML) template.HTML {
 	lineStart := strings.LastIndexByte(text[:m.start], '\n') + 1
 	restOfLine, _, _ := strings.Cut(text[m.end:], "\n")
@@ -157,13 +161,14 @@ func yamlMarkup(text string) template.HTML {
 type diffView struct {
 	Lines   []diffLine
 	Omitted int64
-	// Note says why the diff is not that of the decoded values.
+	// Note explains why the diff does not compare the complete decoded values. It is usually empty.
 	Note string
-	// Instead says why there are no lines, although the values differ.
+	// Instead is shown in place of Lines, and explains why there are no lines although something has changed.
 	Instead string
 }
 
-// ofKey explains a diff without lines, if the key is created or deleted with an empty value.
+// ofKey sets d.Instead if the diff has no lines because the key is created or deleted with an empty value. existed and
+// exists tell whether the key is present before and after the change. ofKey returns d.
 func (d *diffView) ofKey(existed, exists bool) *diffView {
 	switch {
 	case len(d.Lines) > 0 || existed == exists:
@@ -196,7 +201,9 @@ func newDiffView(lines []string) *diffView {
 	return view
 }
 
-// pairLines maps removed lines to the added ones that replace them, and back, where both are equally many.
+// pairLines pairs the removed lines of a diff with the added lines that replace them. It does so only where a run of
+// removed lines is followed by equally many added lines. The result maps the index of each paired line to the index of
+// its partner, in both directions.
 func pairLines(lines []string) map[int]int {
 	run := func(from int, sign byte) (n int) {
 		for from+n < len(lines) && lines[from+n][0] == sign {
@@ -218,7 +225,8 @@ func pairLines(lines []string) map[int]int {
 	return partners
 }
 
-// changeMarkup marks the part of a line that the other lacks.
+// changeMarkup returns the HTML for line, and highlights the part in which line differs from other. That is the part
+// between their common prefix and their common suffix.
 func changeMarkup(line, other string) template.HTML {
 	start := runeStart(line, commonPrefixBytes(line, other))
 	end := len(line)
@@ -245,7 +253,7 @@ func commonPrefixBytes(a, b string) (n int) {
 	return n
 }
 
-// runeStart moves an offset back to the beginning of its character.
+// runeStart moves a byte offset in text back to the beginning of the UTF-8 character that contains it.
 func runeStart(text string, offset int) int {
 	for i := offset; i >= 0 && i > offset-utf8.UTFMax; i-- {
 		if i == len(text) || utf8.RuneStart(text[i]) {

@@ -6,8 +6,12 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// openMatch leads from a search's result, or from a key's newest change, to the key. That is the key's live page,
-// unless the key has changed since the revision in "at". Then it is the version of that revision, until a compaction.
+// openMatch handles a click on a search result, or on a key's newest change, and redirects to the key's page. The
+// parameter "at" contains the revision that the user was looking at.
+//
+// If the key has not changed since that revision, the target is the key's live page. If the key has changed or was
+// deleted, the target is the key's version at that revision. If that revision is compacted, the target is the live page
+// with a notice.
 func (v *visit) openMatch() error {
 	shown, err := v.revisionIn("at")
 	if err != nil {

@@ -18,23 +18,24 @@ type membersView struct {
 	Members            []cluster.Member
 	Answering, Serving int
 	Quorum             bool
-	// Stalled says that the disk of every member that answers is stalled, so that none can tell of the quorum.
+	// Stalled is true if every reachable member has a stalled disk. Such members cannot report whether there is a quorum.
 	Stalled bool
-	// Troubled says that some member does not serve, or reports an error, such as an alarm.
+	// Troubled is true if some member does not serve, or reports an error such as an alarm.
 	Troubled bool
-	// Denied says that some member refuses the user, so that its state is not known.
+	// Denied is true if some member denies the user access, so that the member's state is unknown.
 	Denied bool
-	// Relay is the URL below which each member has the Pages.
+	// Relay is the base URL under which the relay serves each member's debug pages. Pages are the titles of those pages.
 	Relay string
 	Pages []string
-	// Admin says that the user may see those.
+	// Admin is true if the user may see the members' debug pages.
 	Admin bool
 }
 
-// alarmReport matches an alarm in a member's status.
+// alarmReport matches an alarm among the errors in a member's status.
 var alarmReport = regexp.MustCompile(`^memberID:(\d+)\s+alarm:(\w+)\s*$`)
 
-// Report returns an error from a member's status, with a name in place of an alarm's decimal ID.
+// Report rewrites an error text from a member's status for display. If the text is an alarm, the member's name replaces
+// the decimal member ID. Any other text is returned unchanged.
 func (view membersView) Report(text string) string {
 	match := alarmReport.FindStringSubmatch(text)
 	if match == nil {
@@ -69,7 +70,7 @@ func (v *visit) members() error {
 		view.Troubled = view.Troubled || !m.Serves() || len(m.Status.GetErrors()) > 0
 	}
 	view.Admin = v.cluster.KnownRights().Admin()
-	if !view.Troubled { // or the page would wait for the roles
+	if !view.Troubled { // in a troubled cluster, reading the user's roles could hold up the page
 		view.Admin = v.IsAdmin()
 	}
 	v.Polls = true
@@ -78,7 +79,8 @@ func (v *visit) members() error {
 
 func (v *visit) doctorForm() error { return render(v, http.StatusOK, "doctor", struct{}{}) }
 
-// examine answers only a POST, so that no link, reload or prefetch starts the checks.
+// examine runs doctor's checks and shows the result. It is routed only for POST, so that no link, reload or prefetch
+// starts the checks.
 func (v *visit) examine() error {
 	select {
 	case v.examining <- struct{}{}:

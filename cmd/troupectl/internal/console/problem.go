@@ -15,7 +15,8 @@ import (
 	"troupe/cmd/troupectl/internal/pager"
 )
 
-// problem says in a sentence what the console cannot show or do, and where to go instead.
+// problem is an error for the user. It explains in one sentence what the console cannot show or do, and may have links
+// to pages that help.
 type problem struct {
 	status           int
 	Sentence, Detail string
@@ -24,7 +25,8 @@ type problem struct {
 
 func (p *problem) Error() string { return p.Sentence }
 
-// Answers reports whether the sentence is the answer that the user has asked for, and no failure.
+// Answers reports whether the problem's sentence is a regular result of the user's request, and not a failure. The
+// template then shows it as a warning instead of an error.
 func (p *problem) Answers() bool { return p.status == http.StatusOK }
 
 func badInput(sentence string) error {

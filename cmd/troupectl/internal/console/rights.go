@@ -8,7 +8,7 @@ import (
 	"troupe/cmd/troupectl/internal/listing"
 )
 
-// A page offers only what the user's roles allow.
+// This file checks the user's permissions, so that a page offers only the actions that the user's roles allow.
 
 func keysOf(q listing.Query) access.Keys {
 	from, end := q.Bounds()
@@ -23,7 +23,7 @@ func (v *visit) MayRead(key string) bool {
 	return v.cluster.Rights(v.ctx).On(access.Keys{Key: []byte(key)}).Read == access.All
 }
 
-// MayWrite reports whether the console and the user may change a key.
+// MayWrite reports whether the console runs with --write and the user may change key.
 func (v *visit) MayWrite(key string) bool {
 	return v.writable && v.userMayWrite(key)
 }
@@ -32,7 +32,8 @@ func (v *visit) userMayWrite(key string) bool {
 	return v.cluster.Rights(v.ctx).On(access.Keys{Key: []byte(key)}).Write == access.All
 }
 
-// revertCommand is empty if the cluster would refuse it to the user. It needs no --write, since the user runs it.
+// revertCommand returns the troupectl command that reverts key to revision, or "" if the user has no permission to
+// write the key. The console need not run with --write for this, because the user runs the command.
 func (v *visit) revertCommand(key string, revision int64) string {
 	if !v.userMayWrite(key) {
 		return ""
@@ -40,20 +41,23 @@ func (v *visit) revertCommand(key string, revision int64) string {
 	return changes.RevertCommand(v.env, key, revision)
 }
 
-// Writable reports whether the console and the user may change any key. It is for every page, so it does not wait.
+// Writable reports whether the console runs with --write and the user may change at least one key. Every page calls it,
+// so it uses the cached permissions and never waits for the cluster.
 func (v *visit) Writable() bool {
 	return v.writable && v.cluster.KnownRights().On(keysOf(listing.Query{})).Write != access.None
 }
 
-// KnowsRights reports whether Writable rests on the user's permissions, and not on --write alone.
+// KnowsRights reports whether the user's permissions have been read from the cluster. Until they have, the result of
+// Writable depends on --write alone.
 func (v *visit) KnowsRights() bool { return v.cluster.KnownRights().Known() }
 
-// MayCreateIn reports whether the console and the user may write some key with a prefix.
+// MayCreateIn reports whether the console runs with --write and the user may write at least one key with prefix.
 func (v *visit) MayCreateIn(prefix string) bool {
 	return v.writable && v.cluster.Rights(v.ctx).On(keysOf(listing.Query{Prefix: prefix})).Write != access.None
 }
 
-// firstPage links to the beginning of a listing, or of that part of it which the user may read. It returns nil there.
+// firstPage returns a link to the first page of the listing q. If the user may read only a part of the listing, the
+// link leads to the beginning of that part. firstPage returns nil if q already starts there.
 func (v *visit) firstPage(q listing.Query) *link {
 	from := q.From
 	if from == "" {
@@ -73,7 +77,8 @@ func (v *visit) firstPage(q listing.Query) *link {
 	return nil
 }
 
-// showParts stands in for a folder that the members have refused, if the user may read some of it.
+// showParts responds in place of a folder page that the cluster has denied to the user. It lists the keys and ranges in
+// the folder that the user may read. If there are none, it returns refusal.
 func (v *visit) showParts(refusal error) error {
 	var parts []label
 	for _, r := range v.readable() {
@@ -93,13 +98,14 @@ func (v *visit) showParts(refusal error) error {
 	return render(v, http.StatusOK, "parts", parts)
 }
 
-// readable returns the keys and ranges that the user's roles may read, as far as the cluster tells.
+// readable returns the keys and ranges that the user's roles may read. It returns nothing if the roles cannot be read,
+// for example without a quorum.
 func (v *visit) readable() []listing.Range {
 	if v.Source.Alone != "" {
 		return nil
 	}
 	ctx, cancel := v.env.Timeout(v.ctx)
 	defer cancel()
-	ranges, _ := listing.Readable(ctx, v.Source.Client, v.User()) // a refusal stands without them
+	ranges, _ := listing.Readable(ctx, v.Source.Client, v.User()) // on an error, the denial is shown without links
 	return ranges
 }

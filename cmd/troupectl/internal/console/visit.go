@@ -22,16 +22,18 @@ import (
 )
 
 const (
-	// listBudget is the time after which a list stops, and offers more.
+	// listBudget is how long a page may spend on building a list. After that, the page shows what it has, and offers to
+	// load more.
 	listBudget = time.Second
-	// formBytesMax leaves room for a value of 10 MiB in percent-encoding.
+	// formBytesMax limits a request's body. It is large enough for a percent-encoded value of 10 MiB.
 	formBytesMax = 32 << 20
 )
 
 //go:embed web
 var files embed.FS
 
-// templates are parsed on first use, which other commands need not wait for.
+// templates returns the console's HTML templates. They are parsed on first use, so that other troupectl commands need
+// not wait for that.
 var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
 		"name": nameMarkup, "typeable": typeable, "lower": strings.ToLower, "size": bytesize.Format, "count": countOf,
@@ -51,7 +53,7 @@ func (c *console) routes() http.Handler {
 	mux := http.NewServeMux()
 	for _, name := range []string{"console.css", "console.js", "icon.svg"} {
 		mux.HandleFunc("GET /"+name, func(w http.ResponseWriter, r *http.Request) {
-			w.Header().Set("Cache-Control", "private, max-age=86400") // the URL changes with each start
+			w.Header().Set("Cache-Control", "private, max-age=86400") // each start of the console gives the file a new URL
 			http.ServeFileFS(w, r, files, "web/"+name)
 		})
 	}
@@ -86,7 +88,8 @@ func (c *console) routes() http.Handler {
 	return mux
 }
 
-// visit is one request. Its exported fields and methods are for the templates.
+// visit is the state of one HTTP request to the console. Its fields and methods are exported where the templates use
+// them.
 type visit struct {
 	*console
 	ctx context.Context
@@ -94,26 +97,30 @@ type visit struct {
 	r   *http.Request
 
 	Section, Title string
-	// Here is the request's URL, and Revision its parameter "rev", which is 0 for the present.
+	// Here is the request's URL. Revision is the value of its parameter "rev", and is 0 if the page shows the current
+	// data.
 	Here     link
 	Revision int64
-	// Gone is a compacted revision that the user has asked for, instead of which the page shows what still exists.
+	// Gone is a revision that the user has asked for but that is compacted, or 0. The page shows data that still exists
+	// instead, with a notice about this revision.
 	Gone   int64
 	Source cluster.Source
-	// LacksQuorum says that the page needs one, and so shows nothing from a Source that is alone.
+	// LacksQuorum is true if the page needs a quorum and Source has none. The page then shows no data from Source.
 	LacksQuorum bool
 	Crumbs      []label
-	// Live is the URL of the page's updates, if it has any. Polls makes the browser fetch the page again instead.
+	// Live is the URL of the websocket with the page's updates, or "" if the page has none. Polls makes the browser update
+	// the page by fetching it again instead.
 	Live  string
 	Polls bool
 }
 
-// serve runs the steps of a request. The last one responds, unless a step fails.
+// serve handles a request by running its steps in order. The last step writes the response. If a step fails, serve
+// skips the remaining steps and responds with a fallback page or an error.
 func (c *console) serve(w http.ResponseWriter, r *http.Request, section string, steps []func(*visit) error) {
 	r.Body = http.MaxBytesReader(w, r.Body, formBytesMax)
 	v := &visit{console: c, ctx: r.Context(), w: w, r: r, Section: section, Title: section}
 	v.Here = link{strings.TrimPrefix(r.URL.Path, "/"), r.URL.Query()}
-	v.Gone, _ = v.revisionIn("gone") // the page does without its notice
+	v.Gone, _ = v.revisionIn("gone") // an invalid value only suppresses the notice
 	v.Here = v.Here.Without("gone")
 	var err error
 	v.Revision, err = v.revisionIn("rev")
@@ -131,7 +138,7 @@ func (c *console) serve(w http.ResponseWriter, r *http.Request, section string, 
 func (v *visit) connect() (err error) {
 	v.Source, err = v.cluster.Source(v.ctx)
 	if err == nil && v.writable {
-		v.cluster.LearnRights(v.ctx) // for Writable
+		v.cluster.LearnRights(v.ctx) // Writable uses only the cached permissions
 	}
 	return err
 }
@@ -144,7 +151,7 @@ func (v *visit) needQuorum() error {
 	return nil
 }
 
-// revisionIn returns a parameter that is a revision, or 0 if it is missing.
+// revisionIn parses the named URL parameter as a revision. It returns 0 if the parameter is missing.
 func (v *visit) revisionIn(name string) (int64, error) {
 	text := strings.TrimSpace(v.Here.Get(name))
 	revision, err := strconv.ParseInt(text, 10, 64)
@@ -154,8 +161,11 @@ func (v *visit) revisionIn(name string) (int64, error) {
 	return revision, nil
 }
 
-// pinned returns the revision that a page reads, or 0 for the present. "rev" is the user's choice, which the page's
-// links pass on. "at" only keeps a row or a later page from shifting, and its links lead to the present.
+// pinned returns the revision at which a page reads, or 0 for the current data. Two URL parameters can set the
+// revision, and "at" takes precedence:
+//   - "rev" is the revision that the user has chosen. The page's links pass it on.
+//   - "at" only keeps a row, or a later page of a list, consistent with what the user saw before. The page's links lead
+//     to the current data.
 func (v *visit) pinned() (int64, error) {
 	at, err := v.revisionIn("at")
 	return cmp.Or(at, v.Revision), err
@@ -167,7 +177,8 @@ func (v *visit) get(key string, options ...clientv3.OpOption) (*clientv3.GetResp
 	return v.Source.Client.Get(ctx, key, v.Source.Options(options...)...)
 }
 
-// read returns a key as of a revision, or nil if it did not exist, and the cluster's present revision.
+// read returns the key's version at revision, or nil if the key did not exist then. It also returns the cluster's
+// current revision.
 func (v *visit) read(key string, revision int64) (pair *mvccpb.KeyValue, present int64, err error) {
 	if key == "" {
 		return nil, 0, badInput("A key cannot be empty.")
@@ -185,16 +196,17 @@ func (v *visit) read(key string, revision int64) (pair *mvccpb.KeyValue, present
 // Sections returns the entries of the main menu.
 func (*visit) Sections() []string { return []string{"Keys", "Leases", "Members", "Doctor"} }
 
-// Endpoint tells the consoles of several clusters apart.
+// Endpoint returns the first of --endpoints. The page header shows it, so that the user can tell the consoles of
+// several clusters apart.
 func (v *visit) Endpoint() string { return v.env.Endpoints()[0] }
 
-// User returns the name of the credentials, if they have one.
+// User returns the user name in the console's credentials, or "" if they contain none.
 func (v *visit) User() string { return v.env.UserName() }
 
-// Time returns when the page was made.
+// Time returns the current time, which the page shows as the time at which it was rendered.
 func (*visit) Time() string { return time.Now().UTC().Format("15:04:05 UTC") }
 
-// render responds with a template. It gets the visit as .Page, and the view as .View.
+// render responds with the named template. The template gets the visit as .Page, and view as .View.
 func render[View any](v *visit, status int, name string, view View) error {
 	var body bytes.Buffer
 	err := templates().ExecuteTemplate(&body, name, struct {
@@ -206,11 +218,12 @@ func render[View any](v *visit, status int, name string, view View) error {
 	}
 	v.w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	v.w.WriteHeader(status)
-	_, _ = body.WriteTo(v.w) // it fails only if the browser has gone
+	_, _ = body.WriteTo(v.w) // the write fails only if the browser has disconnected
 	return nil
 }
 
-// redirect keeps the location relative. http.Redirect would resolve it against the path without the token.
+// redirect responds with a redirect to a relative location. It does not use http.Redirect, which would resolve the
+// location against the request's path, from which the access token has already been stripped.
 func (v *visit) redirect(to link) {
 	if to.Get("gone") == "" {
 		to = to.At("gone", v.Gone)

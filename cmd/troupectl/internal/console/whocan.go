@@ -7,10 +7,11 @@ import (
 	"troupe/cmd/troupectl/internal/pager"
 )
 
-// whoCanView is the card that says who may use the page's key or folder. The parameter "who" asks for it.
+// whoCanView is the part of a page that lists who may use the page's key or folder. It is shown only if the URL has the
+// parameter "who".
 type whoCanView struct {
 	access.Report
-	// Instead says why there is no Report.
+	// Instead is shown in place of the Report, and explains why there is no report.
 	Instead string
 }
 
@@ -23,7 +24,8 @@ func (v *visit) whoCanUseFolder(prefix string) *whoCanView {
 	return v.whoCan(access.Keys{Key: keys.Key, RangeEnd: keys.End})
 }
 
-// whoCan returns nil unless the user has asked. A failure leaves the rest of the page as it is.
+// whoCan finds out who may use keys. It returns nil unless the URL has the parameter "who". An error is reported in the
+// view's Instead field, so that the rest of the page is still shown.
 func (v *visit) whoCan(keys access.Keys) *whoCanView {
 	if !v.askedWhoCan() {
 		return nil

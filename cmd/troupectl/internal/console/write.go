@@ -19,15 +19,19 @@ import (
 	"troupe/cmd/troupectl/internal/values"
 )
 
-// A change is planned anew for its form, its review and its write, so the console keeps no state. The form's URL
-// carries in "seen" the key's revision when the form was made, and both later steps insist on it. Only the review of an
-// edit goes on if the key has changed: it compares with the new value, and its button carries the new revision.
-// If the key was deleted, that write creates it again.
+// A change of a key takes three requests: the form, the review and the write. Each request plans the change from
+// scratch, so the console keeps no state between them.
 //
-// A browser can change a field without any event, as when it restores a form or an extension corrects the text. So the
-// review's button carries the key and the value that the review shows, and the write ignores the fields.
+// The parameter "seen" in the form's URL contains the key's ModRevision at the time when the form was rendered. The
+// review and the write fail with a conflict if the key has changed since. The only exception is the review of an edit.
+// It compares the typed value with the key's new value, and puts the new revision into its confirmation button. If the
+// key was deleted meanwhile, the confirmed write creates the key again.
+//
+// A browser can change a form field without firing any event, for example when it restores a form or when an extension
+// corrects the text. So the confirmation button carries the key and the value that the review shows, and the write
+// ignores the form's fields.
 
-// operation is the parameter "do".
+// operation is the kind of a change, as given in the URL parameter "do".
 type operation string
 
 const (
@@ -46,30 +50,33 @@ func (v *visit) leaseEnded() error {
 type change struct {
 	Do  operation
 	Key string
-	// Present is nil if the key does not exist.
+	// Present is the key's current version, or nil if the key does not exist.
 	Present *mvccpb.KeyValue
 	Value   string
 	Lease   int64
-	// PutsBack is the revision that has written Value before, or 0.
+	// PutsBack is the revision at which Value was originally written, if the change restores an old version. Otherwise it
+	// is 0.
 	PutsBack int64
 
 	Hidden  bool
 	Diff    *diffView
 	Warning string
-	// Seen is the key's revision that the user knows, and Overtaken says that the review shows a later one.
+	// Seen is the key's ModRevision on which the user has based the change. Overtaken is true if the key has changed since
+	// the form was rendered. Seen is then the later revision, which the review shows.
 	Seen      int64
 	Overtaken bool
 }
 
-// Title is the heading of the form.
+// Title returns the heading of the form, or "" for an unknown operation.
 func (c *change) Title() string {
 	return map[operation]string{create: "New key", edit: "Edit", remove: "Delete", putBack: "Put back"}[c.Do]
 }
 
-// Typed reports whether the user types the value.
+// Typed reports whether the user types the value, which is the case for creating and editing a key.
 func (c *change) Typed() bool { return c.Do == create || c.Do == edit }
 
-// JSONWarning is empty unless the change breaks a JSON value.
+// JSONWarning returns a warning if the change replaces a JSON value with a value that is not valid JSON, and ""
+// otherwise.
 func (c *change) JSONWarning() string {
 	if c.Do == remove {
 		return ""
@@ -77,16 +84,18 @@ func (c *change) JSONWarning() string {
 	return values.JSONWarning(c.Present.GetValue(), []byte(c.Value))
 }
 
-// Reviewed is the value of the button that confirms the change. It is in base64, since browsers rewrite line ends.
+// Reviewed returns the form value of the button that confirms the change. For a typed change, it contains the key, the
+// value and the revision Seen. The key and the value are in base64, because browsers rewrite line ends.
 func (c *change) Reviewed() string {
 	if !c.Typed() {
-		return "1" // the URL says it all, and the value may be a hidden one
+		return "1" // the URL describes the whole change, and the value may be a secret that the page hides
 	}
 	encode := base64.RawURLEncoding.EncodeToString
 	return fmt.Sprint(encode([]byte(c.Key)), ".", encode([]byte(c.Value)), ".", c.Seen)
 }
 
-// submitted returns the change that a form asks for. Its value is exact if it comes from a review.
+// submitted returns the change that the posted form asks for. exact is true if the value comes from a review's
+// confirmation button, so that the browser cannot have rewritten its line ends.
 func (v *visit) submitted() (c *change, exact bool, err error) {
 	c = &change{Do: operation(v.Here.Get("do")), Key: v.Here.Get("key"), Value: v.r.PostFormValue("value")}
 	encodedKey, rest, reviewed := strings.Cut(v.r.PostFormValue("confirmed"), ".")
@@ -117,7 +126,8 @@ func (v *visit) needWriteFlag() error {
 	return nil
 }
 
-// readPresent sets c.Present. A user who may only write a key is denied here.
+// readPresent reads the key's current version into c.Present. It fails for a user who may write the key but not read
+// it.
 func (v *visit) readPresent(c *change) (err error) {
 	c.Present, _, err = v.read(c.Key, 0)
 	if errors.Is(err, rpctypes.ErrPermissionDenied) {
@@ -137,7 +147,7 @@ func (v *visit) changeForm() error {
 	if err := v.readPresent(c); err != nil {
 		return err
 	}
-	if c.Present == nil && (c.Do == edit || c.Do == remove) { // it was deleted after its page was made
+	if c.Present == nil && (c.Do == edit || c.Do == remove) { // the key was deleted after its page was rendered
 		v.redirect(keyLink(c.Key))
 		return nil
 	}
@@ -154,7 +164,8 @@ func (v *visit) changeForm() error {
 	return render(v, http.StatusOK, "change", c)
 }
 
-// submitChange responds with the review, or writes if the form says "confirmed".
+// submitChange handles a posted form. If the form has the field "confirmed", submitChange writes the change. Otherwise
+// it responds with the review.
 func (v *visit) submitChange() error {
 	c, exact, err := v.submitted()
 	if err != nil {
@@ -166,7 +177,7 @@ func (v *visit) submitChange() error {
 	if !exact {
 		edited := c.Present
 		if edited == nil && c.Do == edit && c.Seen != 0 {
-			edited, _, _ = v.read(c.Key, c.Seen) // it may be compacted
+			edited, _, _ = v.read(c.Key, c.Seen) // nil if that revision is compacted
 		}
 		c.Value = values.KeepLineEnds(string(edited.GetValue()), c.Value)
 	}
@@ -191,8 +202,8 @@ func (v *visit) submitChange() error {
 	return render(v, http.StatusOK, "review", c)
 }
 
-// conflict explains that the key is not as the form has seen it. The cause may be this very change, if an earlier
-// attempt got no answer.
+// conflict returns the error for a key that has changed since the form was rendered. The cause may be this very change,
+// if an earlier attempt succeeded but its response was lost.
 func (v *visit) conflict(c *change) error {
 	const earlier = " An earlier attempt or another client has made this change."
 	var sentence string
@@ -223,7 +234,8 @@ func (v *visit) hasWantedValue(c *change) bool {
 	return err == nil && sameContent(old, c.Present)
 }
 
-// plan sets the lease to write, and the value unless it is typed, or refuses the change.
+// plan checks whether the change is allowed, and returns an error if it is not. Otherwise plan sets the lease to write
+// and any warning for the user. For a put-back, it also sets the value.
 func (v *visit) plan(c *change) error {
 	switch {
 	case c.Title() == "":
@@ -252,10 +264,12 @@ func (v *visit) plan(c *change) error {
 	return nil
 }
 
-// namedLikeLock reports whether a key ends in what may be a lease's ID. Nothing else is left of a released lock.
+// namedLikeLock reports whether a key ends in what may be a lease ID in hexadecimal, as the key of a lock does. Once a
+// lock is released, its key and lease are gone, so only the name can identify such a key.
 var namedLikeLock = regexp.MustCompile(`/[1-9a-f][0-9a-f]{13,15}$`).MatchString
 
-// holdsLock reports whether a folder begins with the key of a lock. The user may lack the permission to find out.
+// holdsLock reports whether the first key with the prefix folder lies directly in that folder and belongs to a lock. It
+// returns false if the read fails, for example because the user lacks the permission.
 func (v *visit) holdsLock(folder string) bool {
 	first, err := v.get(folder, clientv3.WithPrefix(), clientv3.WithLimit(1))
 	if err != nil || len(first.Kvs) == 0 {
@@ -265,7 +279,8 @@ func (v *visit) holdsLock(folder string) bool {
 	return folderOf(key) == folder && ownership.IsLock(key, first.Kvs[0].Lease)
 }
 
-// planPutBack follows revert's rules, without its flags that override them.
+// planPutBack plans the restoring of the key's version at v.Revision. It applies the same rules as `troupectl revert`,
+// but has nothing like that command's flags to override them.
 func (v *visit) planPutBack(c *change) error {
 	old, _, err := v.read(c.Key, v.Revision)
 	switch {
