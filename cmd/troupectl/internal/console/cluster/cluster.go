@@ -1,7 +1,8 @@
-// Package cluster holds the console's connections, and chooses the one that a page reads from.
+// Package cluster holds the console's connections to the cluster, and chooses the connection that a page reads from.
 //
-// Keys go only through --endpoints. An advertised address may lead to an unrelated cluster with the same IDs, so the
-// connections to the listed members serve only to show their state.
+// Keys are read and written only through --endpoints. The package also connects to the addresses that the members
+// advertise, but only to show each member's state. The reason is that an advertised address may lead to an unrelated
+// cluster with the same IDs.
 package cluster
 
 import (
@@ -21,7 +22,8 @@ import (
 	"troupe/cmd/troupectl/internal/memberlist"
 )
 
-// responseTimeout is how long a page waits for a connection that has worked, before it looks for another.
+// responseTimeout is how long a page waits for a response on a connection that has worked before. After that, the page
+// looks for another connection.
 const responseTimeout = 2 * time.Second
 
 // ErrUnreachable means that none of --endpoints can serve a read.
@@ -30,13 +32,14 @@ var ErrUnreachable = errors.New("no member in --endpoints answers")
 // Source is a connection to read from.
 type Source struct {
 	Client *clientv3.Client
-	// Alone names the member that answers from its own data, because no endpoint has a quorum. It is usually empty.
+	// Alone is usually empty. If no endpoint has a quorum, it is the name of the member that serves the reads from its
+	// local data.
 	Alone string
-	// stalled says that this member's disk is why. The cluster may have a quorum then.
+	// stalled is true if the member named by Alone has a stalled disk. The rest of the cluster may then have a quorum.
 	stalled bool
 }
 
-// Trouble says in a sentence why the source is Alone.
+// Trouble returns a sentence that explains why the source has no quorum. It applies only if Alone is set.
 func (s Source) Trouble() string {
 	if s.stalled {
 		return "No endpoint serves, and the disk of " + cli.Text(s.Alone) + " is stalled."
@@ -44,7 +47,8 @@ func (s Source) Trouble() string {
 	return "No endpoint has a quorum."
 }
 
-// Options returns a read's options, completed for this source.
+// Options returns the options for a read from this source. It adds WithSerializable to the given options if the source
+// has no quorum.
 func (s Source) Options(options ...clientv3.OpOption) []clientv3.OpOption {
 	if s.Alone != "" {
 		return append(options, clientv3.WithSerializable())
@@ -52,32 +56,34 @@ func (s Source) Options(options ...clientv3.OpOption) []clientv3.OpOption {
 	return options
 }
 
-// Cluster is safe for concurrent use.
+// Cluster holds the console's connections and the last known state of the members. It is safe for concurrent use.
 type Cluster struct {
 	env *cli.Env
-	// lifetime bounds a survey, which several pages share and so must outlast the one that began it.
+	// lifetime is the context of all surveys. A survey is one round of asking all members or endpoints for their state.
+	// Several requests share a survey, so it must not end with the request that started it.
 	lifetime context.Context
-	// balanced uses all of --endpoints. It is nil if they had no quorum at the start.
+	// balanced is a client for all of --endpoints. It is nil if they had no quorum when the console started.
 	balanced *clientv3.Client
-	// preferred is tried first. It is nil while members are known to have no quorum.
+	// preferred is the client that Source tries first. It is nil while the members are known to have no quorum.
 	preferred atomic.Pointer[clientv3.Client]
 
 	surveying sync.Mutex
-	listed    time.Time // guarded by surveying
+	listed    time.Time // when the member list was last read; guarded by surveying
 	last      atomic.Pointer[survey]
 
-	// given has one entry for each of --endpoints.
+	// given is the last survey of --endpoints, with one entry for each endpoint. surveyingGiven serializes those surveys.
 	surveyingGiven sync.Mutex
 	given          atomic.Pointer[survey]
 	loggingIn      atomic.Bool
 
 	observing sync.Mutex
-	observed  survey // guarded by observing
+	observed  survey // the last result of Observe; guarded by observing
 
 	rights atomic.Pointer[rights]
 }
 
-// Connect fails if the flags are wrong or nobody listens, but not for lack of a quorum.
+// Connect connects to --endpoints. It fails if the flags are wrong or nothing listens at the endpoints. It does not
+// fail merely because the cluster has no quorum.
 func Connect(ctx context.Context, e *cli.Env) (*Cluster, error) {
 	if err := e.AskPassword(ctx); err != nil {
 		return nil, err
@@ -96,11 +102,11 @@ func Connect(ctx context.Context, e *cli.Env) (*Cluster, error) {
 	}
 	c.given.Store(&given)
 	c.logInAhead()
-	go c.Members() // learn of the other members while the endpoints are alive
+	go c.Members() // read the member list now, while the endpoints are still reachable
 	return c, nil
 }
 
-// awaitsQuorum reports whether a member may be running, but none serves.
+// awaitsQuorum reports whether no endpoint serves, although a member may be running behind at least one of them.
 func awaitsQuorum(ctx context.Context, e *cli.Env) bool {
 	found := make([]*cli.Finding, len(e.Endpoints()))
 	cli.Each(e.Endpoints(), func(i int, endpoint string) { found[i] = e.Probe(ctx, endpoint) })
@@ -119,7 +125,8 @@ func (c *Cluster) Close() {
 	}
 }
 
-// Source returns a connection to one of --endpoints with a quorum or, failing that, to the one with the newest data.
+// Source returns a connection to one of --endpoints that has a quorum. If none has a quorum, it returns a connection to
+// the endpoint with the highest applied index, and sets Source.Alone.
 func (c *Cluster) Source(ctx context.Context) (Source, error) {
 	if client := c.preferred.Load(); client != nil && serves(ctx, client) {
 		c.logInAhead()
@@ -156,8 +163,8 @@ func (c *Cluster) Source(ctx context.Context) (Source, error) {
 	return Source{Client: newest.connection.Client, Alone: c.nameAt(newest), stalled: cli.DiskStalled(newest.Status)}, nil
 }
 
-// logInAhead connects in the background to the endpoints that were down or without a quorum. A login needs a quorum,
-// so it would be too late once such an endpoint is the last one left.
+// logInAhead connects in the background to the endpoints that were down or had no quorum at the last survey. A login
+// needs a quorum, so it would be too late to log in once such an endpoint is the only one left.
 func (c *Cluster) logInAhead() {
 	lacksLogin := slices.ContainsFunc(c.given.Load().members, func(m Member) bool { return !m.Quorum && !m.Denied })
 	if lacksLogin && c.loggingIn.CompareAndSwap(false, true) {
@@ -168,7 +175,8 @@ func (c *Cluster) logInAhead() {
 	}
 }
 
-// oneCluster repeats the check of Connect, during which some endpoints may have been down.
+// oneCluster returns an error if the endpoints belong to different clusters. Connect makes the same check, but some
+// endpoints may have been down at that time.
 func oneCluster(endpoints []Member) error {
 	var names []string
 	var headers []*pb.ResponseHeader
@@ -179,8 +187,9 @@ func oneCluster(endpoints []Member) error {
 	return cli.CompareClusters(names, headers)
 }
 
-// serves makes a linearizable read that needs no permission on any key. A refusal of the user counts as an answer,
-// which the page's own read then explains.
+// serves reports whether client completes a linearizable read within responseTimeout. It reads the member list, which
+// needs no permission on any key. A denial of the user counts as success. The page's own read is then denied too, and
+// explains the problem.
 func serves(ctx context.Context, client *clientv3.Client) bool {
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
@@ -188,7 +197,8 @@ func serves(ctx context.Context, client *clientv3.Client) bool {
 	return err == nil || Denied(err)
 }
 
-// Denied reports whether a request failed because of who made it. A canceled watch carries only the error's text.
+// Denied reports whether a request failed because of authentication or permissions. It compares texts, because a
+// canceled watch carries only the text of its error.
 func Denied(err error) bool {
 	reasons := []string{"permission denied", "user name is empty", "authentication failed", "invalid auth token"}
 	return err != nil && !errors.Is(err, ErrUnreachable) &&

@@ -19,34 +19,36 @@ import (
 )
 
 const (
-	// surveyAge is how long the members' states are reused, so that many tabs cost no more than one.
+	// surveyAge is how long the members' states are cached, so that many browser tabs cost no more than one tab.
 	surveyAge = time.Second
-	// listAge is how long the member list is reused at most. Reading it takes a login at each endpoint.
+	// listAge is the longest time for which the member list is cached. Reading the list needs a login at each endpoint.
 	listAge = 30 * time.Second
 )
 
-// Member is a member's state at the last survey.
+// Member is a member's state at the time when the console last asked for it.
 type Member struct {
 	memberlist.Member
-	// Status is nil if the member did not answer. Problem then says why.
+	// Status is nil if the member did not respond. Problem then contains the reason.
 	Status  *pb.StatusResponse
 	Problem string
 	Quorum  bool
-	// Denied says that the member runs, but refuses the user its status.
+	// Denied is true if the member is running, but denies the user access to its status.
 	Denied bool
 	// Release is "troupe" or "etcd" with its version, or empty if unknown.
 	Release string
-	// Lag counts the committed entries that it has not applied, and FailsReads says that a linearizable read has not
-	// succeeded in time. Only Observe sets them.
+	// Lag is the number of committed entries that the member has not applied. FailsReads is true if a linearizable read at
+	// the member has not succeeded in time. Only Observe sets these fields.
 	Lag        int64
 	FailsReads bool
 
 	connection *memberlist.Connection
-	// displaced says that another member answers at its address.
+	// displaced is true if another member responds at this member's address.
 	displaced bool
-	// leaderless says that the member knows that it has no leader. One that cannot keep up has neither this nor Quorum.
+	// leaderless is true if the member reports that it has no leader. For a member that cannot keep up with the cluster,
+	// both leaderless and Quorum are false.
 	leaderless bool
-	// cutOff says that it is leaderless, while another member has a quorum. Only Observe sets it.
+	// cutOff is true if the member is leaderless while another member has a quorum and serves. Only Observe sets this
+	// field.
 	cutOff bool
 }
 
@@ -55,13 +57,14 @@ type survey struct {
 	ended   time.Time
 }
 
-// Slug names the member in a URL.
+// Slug returns the string that identifies the member in a URL.
 func (m Member) Slug() string { return cmp.Or(m.ID, hex.EncodeToString([]byte(m.Name))) }
 
-// IsEtcd reports whether the member is known to lack troupe's pages.
+// IsEtcd reports whether the member is known to run etcd, which lacks troupe's debug pages.
 func (m Member) IsEtcd() bool { return strings.HasPrefix(m.Release, "etcd") }
 
-// Role returns the member's role, or what keeps it from having one.
+// Role returns the member's raft role for display. If the member has a problem, Role returns a short description of the
+// problem instead.
 func (m Member) Role() string {
 	switch {
 	case m.Denied:
@@ -86,10 +89,10 @@ func (m Member) Role() string {
 	return "follower"
 }
 
-// Known returns the members of the last survey, without waiting.
+// Known returns the members' states from the last call of Members, without waiting for the cluster.
 func (c *Cluster) Known() []Member { return c.last.Load().members }
 
-// Members asks each member for its state. It needs no quorum.
+// Members asks each member for its state, unless the cached states are younger than surveyAge. It needs no quorum.
 func (c *Cluster) Members() []Member {
 	c.surveying.Lock()
 	defer c.surveying.Unlock()
@@ -109,7 +112,8 @@ func (c *Cluster) Members() []Member {
 	return members
 }
 
-// givenEndpoints asks each of --endpoints for its state, whichever member answers there.
+// givenEndpoints returns the state of whichever member responds at each of --endpoints. The states are cached for
+// surveyAge.
 func (c *Cluster) givenEndpoints() []Member {
 	c.surveyingGiven.Lock()
 	defer c.surveyingGiven.Unlock()
@@ -123,7 +127,8 @@ func (c *Cluster) givenEndpoints() []Member {
 	return endpoints
 }
 
-// nameAt returns the name of the member that has answered at a given endpoint or, failing that, the endpoint.
+// nameAt returns the name of the member that has responded at one of --endpoints. If that member is not in the member
+// list, nameAt returns the endpoint's address.
 func (c *Cluster) nameAt(endpoint Member) string {
 	members := c.Known()
 	if len(members) == 0 {
@@ -141,8 +146,9 @@ func (c *Cluster) refreshAll(members []Member) {
 	cli.Each(members, func(i int, _ Member) { members[i].refresh(c.lifetime, c.env) })
 }
 
-// outdated reports whether a given address has moved to another member, or the leader lists other members. Asking it
-// takes no login, because it is connected.
+// outdated reports whether the member list must be read again. That is the case if an address from --endpoints has
+// moved to another member, or if the leader's member list differs from members. Asking the leader needs no new login,
+// because the connection to it is already open.
 func outdated(ctx context.Context, members []Member) bool {
 	if slices.ContainsFunc(members, func(m Member) bool { return m.Given && m.displaced }) {
 		return true
@@ -163,7 +169,8 @@ func outdated(ctx context.Context, members []Member) bool {
 	return len(listed) != len(members) || slices.ContainsFunc(listed, unknown)
 }
 
-// endpoints returns --endpoints, which may all be dead by now, and those at which members have last answered.
+// endpoints returns the addresses at which to ask for the member list. Those are --endpoints, which may all be down by
+// now, and the addresses at which the members have last responded.
 func (c *Cluster) endpoints() []string {
 	endpoints := c.env.Endpoints()
 	for _, m := range c.Known() {
@@ -174,8 +181,8 @@ func (c *Cluster) endpoints() []string {
 	return endpoints
 }
 
-// MemberList reads the member list wherever a member still answers. A member that has answered at one of --endpoints
-// keeps that address, even if it is dead now.
+// MemberList reads the member list from any address at which a member still responds. A member that has once responded
+// at one of --endpoints keeps that address in the result, even if the address is down now.
 func (c *Cluster) MemberList(ctx context.Context) ([]memberlist.Member, error) {
 	return c.listAfter(ctx, c.Known())
 }
@@ -220,7 +227,8 @@ func (c *Cluster) refreshMembers(old []Member) (members []Member) {
 
 func (m *Member) refresh(ctx context.Context, e *cli.Env) {
 	hadQuorum := m.Quorum
-	// A connection from a time without a quorum has no login, and can only read.
+	// Keep a working connection, unless the member has just regained its quorum. A connection that was opened without a
+	// quorum has no login, and can only read.
 	if m.connection != nil && m.readStatus(ctx, responseTimeout) == nil && (hadQuorum || !m.Quorum) {
 		m.displaced = m.responderID() != m.ID
 		return
@@ -238,8 +246,11 @@ func (m *Member) refresh(ctx context.Context, e *cli.Env) {
 	m.displaced = errors.As(err, new(memberlist.OtherMemberError))
 }
 
-// readStatus asks again requiring a leader, because a partitioned member can go on naming one. A member that cannot
-// keep up refuses that call in a way that makes clientv3 repeat it until the timeout.
+// readStatus sets m.Status, m.Quorum and m.leaderless. It calls Status twice. The second call requires a leader,
+// because a partitioned member can go on reporting a leader that it has lost.
+//
+// A member that cannot keep up with the cluster rejects the second call with an error that makes clientv3 retry until
+// the timeout. Such a member has no Quorum, but does not count as leaderless.
 func (m *Member) readStatus(ctx context.Context, timeout time.Duration) (err error) {
 	ask := func(ctx context.Context) (*pb.StatusResponse, error) {
 		ctx, cancel := context.WithTimeout(ctx, timeout)

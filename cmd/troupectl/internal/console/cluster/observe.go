@@ -11,26 +11,30 @@ import (
 )
 
 const (
-	// observeTimeout is how long a member may take for each call of Observe.
+	// observeTimeout limits each RPC that Observe sends to a member.
 	observeTimeout = time.Second
-	// lagMax is the lag from which a member is behind, as by doctor's default.
+	// lagMax is the most entries by which a member may lag without counting as behind. It equals the default of doctor's
+	// --max-lag.
 	lagMax = 1000
 )
 
-// Behind reports whether the member lacks more entries than a busy cluster explains.
+// Behind reports whether the member lags by more entries than is normal in a busy cluster.
 func (m Member) Behind() bool { return m.Lag > lagMax }
 
-// Serves reports whether the member keeps up, and answers its clients.
+// Serves reports whether the member has a quorum, keeps up with the cluster, and responds to its clients.
 func (m Member) Serves() bool {
 	return m.Quorum && !m.FailsReads && !m.Behind() && !cli.DiskStalled(m.Status)
 }
 
-// Addresses returns the member's endpoints, each in one spelling.
+// Addresses returns the member's endpoints, without those that are only another spelling of an earlier endpoint.
 func (m Member) Addresses() []string { return memberlist.Distinct(m.Endpoints) }
 
-// Observe returns what each member does right now. A survey dials and logs in, so a frozen member holds it up for many
-// seconds, which is just when the user wants to know. So Observe asks over the open connections, and while a member is
-// in trouble, it lets the survey end in the background.
+// Observe returns the current state of each member, without waiting long for a member that is in trouble.
+//
+// Members, the full survey, dials and logs in. A frozen member delays that for many seconds, just when the user most
+// wants to see the state. So Observe runs Members in the background, and meanwhile asks the members over the
+// connections that are already open. If all members serve, Observe waits for the survey. Otherwise it waits at most
+// observeTimeout, and lets the survey finish in the background.
 func (c *Cluster) Observe() []Member {
 	c.observing.Lock()
 	defer c.observing.Unlock()
@@ -63,8 +67,9 @@ func (c *Cluster) observeKnown() []Member {
 	return members
 }
 
-// countLags leaves out the members that have answered a linearizable read, and so have caught up since their status.
-// In a busy cluster, all members can be more than lagMax behind for a moment.
+// countLags sets each member's Lag. It skips the members that have completed a linearizable read, because that read
+// proves that they have caught up since they reported their status. Without this rule, all members of a busy cluster
+// could briefly appear to be more than lagMax behind.
 func countLags(members []Member) {
 	var committed uint64
 	for _, m := range members {

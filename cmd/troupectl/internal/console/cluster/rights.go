@@ -7,7 +7,8 @@ import (
 	"troupe/cmd/troupectl/internal/access"
 )
 
-// rightsAge is how long the user's rights are reused. etcd passes each read of a user or a role through its log.
+// rightsAge is how long the user's permissions are cached. Reading them is expensive, because etcd passes each read of
+// a user or a role through its raft log.
 const rightsAge = 10 * time.Second
 
 type rights struct {
@@ -15,15 +16,17 @@ type rights struct {
 	read time.Time
 }
 
-// Rights returns what the user may do. While they cannot be read, the last ones hold.
+// Rights returns the user's permissions, which are cached for rightsAge. While they cannot be read, Rights returns the
+// last known permissions.
 func (c *Cluster) Rights(ctx context.Context) access.Own {
-	if c.env.UserName() == "" { // no answer would limit what a page offers
+	if c.env.UserName() == "" { // without a user name, no response could limit what a page offers
 		return c.KnownRights()
 	}
 	return c.LearnRights(ctx)
 }
 
-// LearnRights is Rights, but also asks for a user without a name, who may do everything if authentication is off.
+// LearnRights is like Rights, but also asks the cluster if the credentials have no user name. Such a user is known to
+// have all permissions if authentication is off.
 func (c *Cluster) LearnRights(ctx context.Context) access.Own {
 	last := c.rights.Load()
 	client := c.preferred.Load()
@@ -40,5 +43,5 @@ func (c *Cluster) LearnRights(ctx context.Context) access.Own {
 	return own
 }
 
-// KnownRights returns the last result of Rights, without waiting.
+// KnownRights returns the cached permissions of the user, without waiting for the cluster.
 func (c *Cluster) KnownRights() access.Own { return c.rights.Load().Own }

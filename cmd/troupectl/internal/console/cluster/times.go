@@ -9,8 +9,9 @@ import (
 	"troupe/cmd/troupectl/internal/times"
 )
 
-// Times asks --endpoints when the revisions were written. A page is useful without times, so it does not wait for an
-// endpoint that is known to be down. That one is tried in the background, for later pages.
+// Times asks the members at --endpoints at what times the revisions were written. A page is still useful without those
+// times, so Times does not wait for an endpoint that is known to be down. It reconnects to such an endpoint in the
+// background, for later pages.
 func (c *Cluster) Times(ctx context.Context) times.Table {
 	if c.given.Load().ended.IsZero() {
 		select {
@@ -33,7 +34,8 @@ func (c *Cluster) Times(ctx context.Context) times.Table {
 	return times.Merge(responses, time.Now())
 }
 
-// reconnect surveys --endpoints in the background. Calls that overlap share one survey.
+// reconnect runs givenEndpoints in the background, and returns a channel that is closed when that has finished.
+// Overlapping calls share one survey of the endpoints.
 func (c *Cluster) reconnect() <-chan struct{} { return inBackground(c.givenEndpoints) }
 
 func inBackground(survey func() []Member) <-chan struct{} {
