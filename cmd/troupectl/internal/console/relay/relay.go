@@ -1,7 +1,7 @@
 // Package relay serves the members' debug pages to a browser that has no credentials of its own.
 //
-// A page's path is /TOKEN/MEMBER/PAGE. The pages run the member's scripts, so they must learn neither the console's
-// token nor share its origin. That is why they have no link back to it.
+// A page's path is /TOKEN/MEMBER/PAGE. The pages run scripts that come from the member, so they must neither learn the
+// console's access token nor share the console's origin. That is why they have no link back to the console.
 package relay
 
 import (
@@ -26,14 +26,15 @@ import (
 	"troupe/cmd/troupectl/internal/memberlist"
 )
 
-// pageTimeout leaves time for the keyspace page, which scans all keys.
+// pageTimeout limits the fetching of one page. It is long enough for the keyspace page, which scans all keys.
 const pageTimeout = time.Minute
 
-// policy is that of the pages. The relay states it itself, so that no member can loosen it.
+// policy is the Content-Security-Policy of the relayed pages. The relay sets this header itself, so that no member can
+// loosen the policy.
 const policy = "default-src 'none'; script-src 'nonce-%[1]s'; style-src 'nonce-%[1]s'; connect-src 'self'; " +
 	"img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// Pages are the titles of the pages that are relayed. Profiles and the log level are not.
+// Pages are the titles of the debug pages that the relay serves. Profiles and the log level are not relayed.
 var Pages = []string{"Cluster", "Actors", "Clients", "Keyspace"}
 
 var (
@@ -42,22 +43,23 @@ var (
 	templates = sync.OnceValue(func() *template.Template { return template.Must(template.New("").Parse(markup)) })
 
 	nonceAttribute = regexp.MustCompile(`<style nonce="(\w+)">`)
-	// A key cannot contain these, because the pages escape quotes.
+	// relativeLinks rewrites a page's links so that they lead through the relay. It cannot change an etcd key that a page
+	// shows, because the pages escape quotes.
 	relativeLinks = strings.NewReplacer(`href="/debug"`, `href="cluster"`, `href="/debug/`, `href="`)
 )
 
-// Relay is an HTTP handler for the paths below its token.
+// Relay is the HTTP handler for the paths below the relay's access token.
 type Relay struct {
 	Env     *cli.Env
 	Cluster *cluster.Cluster
-	// DebugEndpoints are further addresses of pages, in any order.
+	// DebugEndpoints are further addresses at which members serve their debug pages, in any order.
 	DebugEndpoints []string
 
-	// located maps a member's slug to the endpoint that has last served its pages.
+	// located maps a member's slug to the endpoint that has last served that member's pages.
 	located sync.Map
 }
 
-// frame is what the relay adds to a page.
+// frame is the template data for what the relay adds to a member's page: the navigation bar or an error message.
 type frame struct {
 	Nonce, Page, Current string
 	Members              []cluster.Member
@@ -83,7 +85,7 @@ func (rl *Relay) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case err != nil:
 		f.Problem = cli.Lines(err.Error())
 		f.writeHeader(w, http.StatusBadGateway)
-		_ = templates().ExecuteTemplate(w, "problem", f) // it fails only if the browser has gone
+		_ = templates().ExecuteTemplate(w, "problem", f) // this fails only if the browser has disconnected
 	case query.Get("format") == "html":
 		f.writePage(w, string(body))
 	case query.Get("format") == "json":
@@ -101,7 +103,7 @@ func (f frame) writeHeader(w http.ResponseWriter, status int) {
 	w.WriteHeader(status)
 }
 
-// writePage puts the links to the other members above a page.
+// writePage responds with a member's page, after inserting a bar with links to the other members at the top.
 func (f frame) writePage(w http.ResponseWriter, page string) {
 	if match := nonceAttribute.FindStringSubmatch(page); match != nil {
 		f.Nonce = match[1]
@@ -132,7 +134,7 @@ func (rl *Relay) fetch(ctx context.Context, m cluster.Member, page string, query
 	return body, err
 }
 
-// locate returns the first endpoint at which the member itself serves its pages.
+// locate returns the first endpoint at which m, and not some other member, serves its debug pages.
 func (rl *Relay) locate(ctx context.Context, m cluster.Member) (string, error) {
 	if endpoint, known := rl.located.Load(m.Slug()); known {
 		return endpoint.(string), nil
@@ -154,7 +156,7 @@ func (rl *Relay) locate(ctx context.Context, m cluster.Member) (string, error) {
 	distinct := memberlist.Distinct(candidates)
 	for i, endpoint := range candidates {
 		if !slices.Contains(distinct, endpoint) || slices.Index(candidates, endpoint) < i {
-			failures[i] = nil // it would say the same twice
+			failures[i] = nil // an earlier spelling of this address already reports the failure
 		}
 	}
 	return "", cmp.Or(errors.Join(failures...), errors.New(m.Problem))
