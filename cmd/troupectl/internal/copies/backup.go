@@ -9,23 +9,26 @@ import (
 	"troupe/proto"
 )
 
-// UnknownURL names the backup in a command if its URL is not known. No member publishes it.
+// UnknownURL is the flag that names the continuous backup in a printed command if the backup's URL is not known. No
+// member publishes that URL, so the user has to set the variable.
 const UnknownURL = `--url "$BACKUP_URL"`
 
-// Backup is the cluster's continuous backup. It holds only committed entries.
+// Backup describes the cluster's continuous backup, which holds only committed entries.
 type Backup struct {
-	// End is its last entry, or zero if that is unknown. Without a term, the index is a lower bound.
+	// End is the position of the backup's last entry, or zero if that is unknown. If End.Term is 0, End.Index is only a
+	// lower bound.
 	End walmatch.Position
-	// Revision is its last revision, or 0 if that is unknown.
+	// Revision is the backup's last revision, or 0 if that is unknown.
 	Revision proto.Revision
-	// Flags name it to troupectl, and are quoted.
+	// Flags are the troupectl flags that select the backup, already quoted for a shell.
 	Flags string
 }
 
-// beats reports whether the backup is a better source than the log of a copy, which may be nil.
+// beats reports whether the backup is a better source to continue from than the log of c. Both b and c may be nil.
 //
-// A longer log need not be better. If m1 led term 2 without a quorum up to index 50, and the backup ends at index 30 of
-// term 3, only the backup has the writes of that term. So unless the term is known, only committed entries count.
+// A longer log need not be better. Suppose that m1 led term 2 without a quorum and appended entries up to index 50, and
+// that the backup ends at index 30 of term 3. Then only the backup has the writes of term 3. So if the backup's term is
+// unknown, beats compares the backup's index with the commit index of c, and not with the end of its log.
 func (b *Backup) beats(c *Copy) bool {
 	switch {
 	case b == nil:
@@ -38,12 +41,13 @@ func (b *Backup) beats(c *Copy) bool {
 	return b.End.Compare(c.End) > 0
 }
 
-// provesLoss reports whether the backup certainly has entries that a log lacks.
+// provesLoss reports whether the backup certainly has entries that the log of c lacks.
 func (b *Backup) provesLoss(c *Copy) bool {
 	return b != nil && (b.End.Index > c.End.Index || b.End.Term > c.End.Term)
 }
 
-// warning completes the advice to continue from a log that may lack acknowledged writes.
+// warning returns a sentence about the backup, or "". The caller appends it to the advice to continue from c, whose log
+// may lack acknowledged writes.
 func (b *Backup) warning(c *Copy) string {
 	switch {
 	case b.provesLoss(c):
@@ -85,7 +89,8 @@ func (s *Set) restoreBackup(ranked []*Copy) Choice {
 	return c
 }
 
-// bumpFlags are needed because clients may have seen revisions that the result lacks.
+// bumpFlags returns the flags that make a restore raise the revision. They are needed because clients may have seen
+// revisions that the restored data lacks.
 func (c Choice) bumpFlags() string {
 	return fmt.Sprintf("--bump-revision %d --mark-compacted", replay.BumpFor(int64(max(c.GivesUp, c.LosesAtLeast))))
 }

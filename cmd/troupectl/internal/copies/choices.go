@@ -12,22 +12,25 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-// RecoveredDir is the data directory that the restore of a choice creates.
+// RecoveredDir is the data directory that the restore command in a Choice creates.
 const RecoveredDir = "recovered.etcd"
 
 // Choice is one way to continue without a quorum.
 type Choice struct {
 	Advice string `json:"advice"`
-	// GivesUp is at most how many entries of the furthest log that was seen are lost. An entry is at most one write.
+	// GivesUp is an upper bound for how many entries the choice loses, compared with the most up-to-date log that was
+	// seen. An entry holds at most one write.
 	GivesUp uint64 `json:"gives_up"`
-	// LosesAtLeast is how many entries beyond the result the backup has, or a log had before it lost its end.
+	// LosesAtLeast is a lower bound for how many entries the choice loses. It counts the later entries that are in the
+	// continuous backup, or that a member's log had before it was truncated.
 	LosesAtLeast uint64 `json:"loses_at_least,omitempty"`
-	// LossKnown means that nothing is lost beyond GivesUp.
+	// LossKnown is true if nothing is lost beyond the entries that GivesUp counts.
 	LossKnown bool     `json:"loss_known"`
 	Commands  []string `json:"commands,omitempty"`
-	// Steps follow the commands.
+	// Steps are what the operator does after running Commands.
 	Steps []cli.Step `json:"steps,omitempty"`
-	// Database and WAL are the paths of the files, if the choice is to restore those. End is where that WAL ends.
+	// Database and WAL are the paths of the files to restore, if the choice restores a member's files. End is the position
+	// at which that WAL ends.
 	Database string            `json:"-"`
 	WAL      string            `json:"-"`
 	End      walmatch.Position `json:"-"`
@@ -36,10 +39,12 @@ type Choice struct {
 // Lossless reports whether the choice is known to keep every acknowledged write.
 func (c Choice) Lossless() bool { return c.LossKnown && c.GivesUp == 0 }
 
-// NewToken returns a cluster token. With that of an earlier recovery, a new cluster would get the damaged one's IDs.
+// NewToken returns a random cluster token. If a recovery reused the token of an earlier recovery, the new cluster would
+// get the same IDs as the corrupted cluster that it replaces.
 func NewToken() string { return "recovered-" + rand.Text()[:8] }
 
-// Choices lists the ways to continue, the best first. A salvage is last, because it can keep a changed value.
+// Choices lists the ways to continue, the best first. Salvaging a corrupt copy comes last, because the result can
+// contain a value that the corruption has changed.
 func (s *Set) Choices() (choices []Choice) {
 	ranked := s.Ranked()
 	database, wal := s.furthestPair(ranked)
@@ -65,10 +70,12 @@ func (s *Set) Choices() (choices []Choice) {
 	return choices
 }
 
-// furthestPair returns the furthest sound WAL that continues a sound database, and that database.
+// furthestPair finds the most up-to-date intact WAL that can be applied to an intact database. It returns the copies
+// with that database and that WAL, which may be the same copy. If there is no such pair, it returns nil for both.
 func (s *Set) furthestPair(ranked []*Copy) (database, wal *Copy) {
 	for _, wal := range ranked {
-		// Of logs that end alike, one with its own database is the simplest.
+		// Among logs that end at the same position, prefer a WAL that can be applied to its own member's database, because
+		// that restore is the simplest.
 		for _, c := range ranked {
 			if c.End == wal.End && c.Database != "" && c.WAL != "" && s.Joins(c, c) {
 				return c, c
@@ -106,7 +113,7 @@ func (s *Set) restore(database, wal, furthest *Copy) Choice {
 	return c
 }
 
-// memberFlags make a restore create a cluster of this member alone.
+// memberFlags returns the flags that make a restore create a new cluster, whose only member is the owner of c.
 func (s *Set) memberFlags(c *Copy) string {
 	args := []string{"--data-dir", RecoveredDir, "--name", c.Name,
 		"--initial-cluster", c.Name + "=" + strings.Join(c.PeerURLs, ","+c.Name+"="),
@@ -117,8 +124,8 @@ func (s *Set) memberFlags(c *Copy) string {
 	return strings.Join(args, " ")
 }
 
-// installSteps put the result of a restore into service. They do not rename the data directory, which may be a mount
-// point.
+// installSteps returns the steps that put the result of a restore into service on the named member. The steps do not
+// rename the data directory itself, because it may be a mount point.
 func installSteps(name string) []cli.Step {
 	return []cli.Step{
 		{Text: "Carry " + RecoveredDir + " to the machine of " + name + ". There, set DATA_DIR to its --data-dir, and " +
@@ -155,7 +162,7 @@ func (s *Set) salvage(damaged, furthest *Copy) Choice {
 	return c
 }
 
-// cost says what a choice loses.
+// cost returns a sentence that describes what the choice loses. furthest is the copy with the most up-to-date log.
 func (c Choice) cost(furthest *Copy) string {
 	switch {
 	case c.Lossless():
@@ -180,7 +187,8 @@ func atMost(entries uint64) string {
 	return fmt.Sprintf("at most %d entries", entries)
 }
 
-// Print writes the choices as a numbered list. command makes a command safe for the terminal.
+// Print writes the choices as a numbered list. It passes each command line through the function command, which makes
+// the line safe for the terminal.
 func Print(w io.Writer, indent string, choices []Choice, command func(string) string) {
 	for i, c := range choices {
 		fmt.Fprintf(w, "%s%d. %s\n", indent, i+1, cli.Text(c.Advice))

@@ -1,13 +1,14 @@
-// Package copies ranks what is left of a cluster without a quorum, and says what each way to continue gives up. Doctor
-// feeds it from running members, and `data verify` from their directories. It does no I/O.
+// Package copies ranks the members' files of a cluster that has lost its quorum, and works out what each way to
+// continue would lose. `troupectl doctor` describes the files from the metrics of running members, and `troupectl data
+// verify` from the data directories. The package does no I/O.
 //
-// A copy is one member's database and WAL. Either may be damaged while the other is sound. The WAL holds the latest
-// writes, so copies are ranked by where their logs end, and not by their commit index: that reaches a follower late,
-// and the last acknowledged writes follow it.
+// A copy is one member's database and WAL. Either of the two may be corrupt while the other is intact. The WAL holds
+// the latest writes, so copies are ranked by where their logs end. They are not ranked by their commit index, because a
+// follower learns that index late, and the last acknowledged writes may lie beyond it.
 //
-// Every acknowledged write is in the logs of a majority of the voters. So if fewer than a majority are unseen, the
-// furthest log that was seen has them all, for the same reason as the winner of an election. Otherwise an unseen log
-// may hold any number of writes more.
+// Every acknowledged write is in the logs of a majority of the voters. Suppose that the voters whose logs were not seen
+// are fewer than a majority. Then the most up-to-date log that was seen has all acknowledged writes, for the same
+// reason as the log of an election's winner. Otherwise, a log that was not seen may hold any number of further writes.
 package copies
 
 import (
@@ -19,34 +20,36 @@ import (
 	"troupe/proto"
 )
 
-// Copy is the files of one member.
+// Copy describes one member's database and WAL.
 type Copy struct {
-	// Label is how the advice refers to the copy.
+	// Label is the name by which the printed advice refers to the copy.
 	Label string
 	// Name and PeerURLs describe the member.
 	Name     string
 	PeerURLs []string
-	// Database and WAL are the paths of those that are sound, and otherwise empty.
+	// Database and WAL are the paths of the database and the WAL. Each is empty unless that part is intact.
 	Database, WAL string
-	// Salvage is the command that salvages the copy, if it is damaged.
+	// Salvage is the command that saves what is readable in the copy. It is set only for a corrupt copy.
 	Salvage string
-	// End is where its log ends, or the last that is known of a damaged one. Commit is its commit index.
+	// End is the position at which the copy's log ends. For a corrupt log, it is the last position that is known. Commit
+	// is the copy's commit index.
 	End    walmatch.Position
 	Commit proto.Index
-	// LogLoss is set if the log has lost its end. The copy then does not count as seen.
+	// LogLoss is set if the log has lost entries at its end. The member then counts among Set.Unseen.
 	LogLoss walmatch.LogLoss
 	// Forceable means that the member can start with --force-new-cluster.
 	Forceable bool
 }
 
-// Set is the copies of one cluster.
+// Set contains the copies of one cluster, and what else is known about that cluster.
 type Set struct {
 	Copies []*Copy
-	// Voters is the number of the cluster's voters, or 0 if that is unknown. Unseen names those whose log is not among
-	// the copies, or not to its end.
+	// Voters is the number of the cluster's voters, or 0 if that is unknown. Unseen names the voters whose log is not
+	// among the copies, or is incomplete there.
 	Voters int
 	Unseen []string
-	// Joins reports whether the sound WAL of one copy brings the sound database of another, or its own, up to its end.
+	// Joins reports whether the intact database of the first copy can be brought up to the end of the intact WAL of the
+	// second copy. Both arguments may be the same copy.
 	Joins func(database, wal *Copy) bool
 	// Backup is nil if the cluster is not known to have a continuous backup.
 	Backup *Backup
@@ -54,13 +57,14 @@ type Set struct {
 	Token string
 }
 
-// Complete reports whether the furthest copy is known to hold every acknowledged write.
+// Complete reports whether the copy with the most up-to-date log is known to hold every acknowledged write.
 func (s *Set) Complete() bool {
 	holdsAllKnown := func(c *Copy) bool { return s.missing(c.End.Index) == 0 && !s.Backup.provesLoss(c) }
 	return s.Voters > 0 && len(s.Unseen) < s.Voters/2+1 && slices.ContainsFunc(s.Copies, holdsAllKnown)
 }
 
-// missing returns how many entries after an index the backup has, or a log had before it lost its end.
+// missing returns how many entries are known to have existed beyond the index after. It counts the entries that are in
+// the continuous backup, or that a member's log had before it was truncated.
 func (s *Set) missing(after proto.Index) uint64 {
 	reached := after
 	if s.Backup != nil {
@@ -72,12 +76,12 @@ func (s *Set) missing(after proto.Index) uint64 {
 	return uint64(reached - after)
 }
 
-// Ranked returns the copies, the furthest first.
+// Ranked returns the copies, sorted so that the most up-to-date log comes first.
 func (s *Set) Ranked() []*Copy {
 	return slices.SortedStableFunc(slices.Values(s.Copies), func(a, b *Copy) int { return b.End.Compare(a.End) })
 }
 
-// Describe says where a copy's log ends, and what is damaged.
+// Describe returns a text with the position at which the copy's log ends, and with the parts that are not intact.
 func (c *Copy) Describe() string {
 	text := fmt.Sprintf("%s ends at %s", c.Label, c.End)
 	switch {
@@ -91,8 +95,9 @@ func (c *Copy) Describe() string {
 	return text
 }
 
-// lacks returns at most how many entries of a further log the copy's log lacks. Logs that end in one term agree up to
-// the end of the shorter. Otherwise only the committed entries are known to be the same.
+// lacks returns an upper bound for how many entries of the log of further are missing from the log of c. If both logs
+// end in the same term, they are identical up to the end of the shorter log. Otherwise they are only known to be
+// identical up to the commit index of c.
 func (c *Copy) lacks(further *Copy) uint64 {
 	switch {
 	case c.End.Compare(further.End) >= 0:
@@ -105,7 +110,8 @@ func (c *Copy) lacks(further *Copy) uint64 {
 
 func entriesAfter(index proto.Index, c *Copy) uint64 { return uint64(max(c.End.Index, index) - index) }
 
-// Doubt says why the loss cannot be known. It is empty if the set is complete.
+// Doubt returns sentences that explain why it cannot be known how many writes are lost. It returns "" if s.Complete is
+// true.
 func (s *Set) Doubt() string {
 	var doubts []string
 	switch {
@@ -128,7 +134,8 @@ func (s *Set) Doubt() string {
 	return strings.Join(doubts, " ")
 }
 
-// DescribeLogLoss says what a member has lost. The member is the subject of the sentence.
+// DescribeLogLoss describes the entries that a member has lost. The text begins with "has lost", so the caller puts the
+// member's name in front of it.
 func DescribeLogLoss(s walmatch.LogLoss) string {
 	var reach string
 	if s.Reached > 0 {
