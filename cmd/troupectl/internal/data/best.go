@@ -8,12 +8,13 @@ import (
 	"troupe/cmd/troupectl/internal/recoverycmd"
 )
 
-// Ranking is the result of `data verify --rank` for another command.
+// Ranking is the result of `data verify --rank`, in a form that other commands can use.
 type Ranking struct {
-	// Logs says where each copy's log ends, the furthest first. Doubt says why other members may hold later writes.
+	// Logs describes where each copy's log ends, the most up-to-date log first. Doubt explains why other members may hold
+	// later writes.
 	Logs  []string
 	Doubt string
-	// Best is the first choice.
+	// Best is the best way to continue.
 	Best copies.Choice
 }
 
@@ -29,6 +30,6 @@ func Rank(ctx context.Context, dirs []string, readBackup recoverycmd.EndReader) 
 	for _, compared := range c.Copies {
 		r.Logs = append(r.Logs, compared.summary)
 	}
-	r.Doubt, r.Best = c.Doubt, c.Choices[0] // the restore of a backup is always among them
+	r.Doubt, r.Best = c.Doubt, c.Choices[0] // Choices is never empty, because restoring a backup is always possible
 	return r, nil
 }

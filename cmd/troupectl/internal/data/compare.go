@@ -22,14 +22,14 @@ import (
 
 // comparison is the report on the directories of several members.
 type comparison struct {
-	// Copies has the furthest log first.
+	// Copies is sorted so that the most up-to-date log comes first.
 	Copies []comparedCopy `json:"copies"`
-	// Conflict says why the copies cannot be ranked. There are no choices then.
+	// Conflict explains why the copies cannot be ranked. If it is set, Choices is empty.
 	Conflict string `json:"conflict,omitempty"`
-	// Doubt says why other members may hold later writes than all copies.
+	// Doubt explains why other members may hold later writes than all of the copies.
 	Doubt   string          `json:"doubt,omitempty"`
 	Choices []copies.Choice `json:"choices,omitempty"`
-	// shortened are the copies whose logs have lost their end.
+	// shortened lists the directories whose logs have lost entries at their end.
 	shortened []string
 }
 
@@ -39,7 +39,7 @@ type comparedCopy struct {
 	summary string
 }
 
-// examined is one of the directories.
+// examined is one of the data directories that compare has verified.
 type examined struct {
 	*verifier
 	copies.Copy
@@ -104,7 +104,8 @@ func clusterOf(all []*examined) (cluster proto.ClusterID) {
 	return cluster
 }
 
-// rememberedBackup returns what the directories tell of a continuous backup, or nil.
+// rememberedBackup describes the continuous backup from what the members have recorded in their data directories. It
+// returns nil if no directory shows that there is such a backup.
 func rememberedBackup(all []*examined) *copies.Backup {
 	b := &copies.Backup{Flags: copies.UnknownURL}
 	for _, x := range all {
@@ -137,13 +138,14 @@ func examine(dir string, m *member) (*examined, error) {
 	if end.Compare(x.End) >= 0 {
 		x.End = end
 	} else {
-		x.Copy.WAL = "" // it has lost its end
+		x.Copy.WAL = "" // the WAL ends before the database's applied index, so it is not intact
 	}
 	x.LogLoss = m.logLoss(x.End.Index)
 	return x, err
 }
 
-// readLog takes what is known of the member's WAL, and returns where that ends.
+// readLog fills in the fields of x that come from the member's WAL, and returns the position at which the WAL ends. If
+// the WAL is corrupt, readLog uses the parts that are still readable.
 func (x *examined) readLog() (walmatch.Position, error) {
 	wal := x.member.WAL
 	if wal == nil {
@@ -165,7 +167,8 @@ func (x *examined) readLog() (walmatch.Position, error) {
 	return walmatch.EndOf(wal), nil
 }
 
-// join returns why a restore would not bring this database up to the end of a WAL, or nil.
+// join returns nil if a restore could bring the database of x up to the end of the WAL of other. Otherwise it returns
+// the reason why not.
 func (x *examined) join(other *examined) error {
 	if x == other {
 		return x.Refusal()
@@ -175,7 +178,8 @@ func (x *examined) join(other *examined) error {
 	return err
 }
 
-// conflict describes the first two copies that contradict each other.
+// conflict describes the first two copies that belong to different clusters or timelines. It returns "" if there are
+// none.
 func conflict(all []*examined) string {
 	for i, a := range all {
 		for _, b := range all[i+1:] {
@@ -193,7 +197,8 @@ func conflict(all []*examined) string {
 	return ""
 }
 
-// unseenVoters counts the voters that the furthest copy knows, and names those whose whole WAL is not among the copies.
+// unseenVoters returns the number of voters in the latest known membership, and the names of the voters whose complete
+// WAL is not among the copies.
 func unseenVoters(ranked []*examined) (voters int, unseen []string) {
 	members := knownMembers(ranked)
 	for _, m := range members.Members {
@@ -211,8 +216,8 @@ func unseenVoters(ranked []*examined) (voters int, unseen []string) {
 	return voters, unseen
 }
 
-// knownMembers returns the members of the furthest sound database, with the changes that the furthest WAL holds. Only
-// a database has the members' names.
+// knownMembers returns the latest known membership. It starts from the intact database with the highest applied index,
+// because only a database has the members' names. It then applies the membership changes in the most up-to-date WAL.
 func knownMembers(ranked []*examined) *proto.Membership {
 	furthest := ranked[0]
 	var db raftactor.DatabaseState
@@ -260,7 +265,7 @@ func (c *comparison) print(w io.Writer) {
 	copies.Print(w, "", c.Choices, cli.Text)
 }
 
-// failure returns the error with which the command ends.
+// failure returns the error with which `data verify` exits after printing the comparison, or nil.
 func (c *comparison) failure() error {
 	if c.Conflict != "" {
 		return errors.New("the data directories hold different histories")

@@ -50,7 +50,7 @@ func Command(e *cli.Env) *cobra.Command {
 	return cmd
 }
 
-// result is what `data verify` prints.
+// result is what `data verify` prints: the report on one directory, or the comparison of several.
 type result interface {
 	print(io.Writer)
 	failure() error
@@ -77,10 +77,11 @@ const (
 	statusOK      status = "ok"
 	statusNote    status = "note"
 	statusDamaged status = "damaged"
-	// statusHarmless is damage that does not stop a start, and statusRefused a reason other than damage that does.
+	// statusHarmless marks corruption that does not prevent the member from starting. statusRefused marks a problem that
+	// is not corruption, but does prevent the start.
 	statusHarmless status = "harmless"
 	statusRefused  status = "refused"
-	// statusUnknown is a file that could not be read.
+	// statusUnknown marks a file that could not be read.
 	statusUnknown status = "unknown"
 )
 
@@ -100,7 +101,7 @@ type finding struct {
 	Detail string `json:"detail"`
 }
 
-// logEnd is what a WAL holds.
+// logEnd describes how far a WAL reaches.
 type logEnd struct {
 	LastTerm    proto.Term  `json:"last_term"`
 	LastIndex   proto.Index `json:"last_index"`
@@ -113,16 +114,17 @@ type remedy struct {
 }
 
 type report struct {
-	// Starts says whether troupe starts on the directory, and Verified whether checksums vouch for its database.
+	// Starts is true if troupe would start on the directory. Verified is true if all records of the database match valid
+	// checksums.
 	Starts   bool `json:"starts"`
 	Verified bool `json:"verified"`
 	Damaged  bool `json:"damaged"`
-	// Unknown means that a read has failed. Starts is then false.
+	// Unknown is true if a read has failed, so that the state of a file is unknown. Starts is then false.
 	Unknown  bool      `json:"unknown,omitempty"`
 	Findings []finding `json:"findings"`
-	// Log is nil without a sound WAL.
+	// Log is nil unless the WAL is intact.
 	Log *logEnd `json:"log,omitempty"`
-	// Remedies are alternatives, the best first.
+	// Remedies are alternative ways to recover, the best first.
 	Remedies []remedy `json:"remedies,omitempty"`
 }
 
@@ -135,7 +137,7 @@ func (r *report) add(p part, s status, detail string) {
 	}
 }
 
-// addFailure adds an error that is damage, unless it is a failed read.
+// addFailure adds err to the report. An I/O error gets statusUnknown, and any other error counts as corruption.
 func (r *report) addFailure(p part, err error) {
 	if proto.IsIOFailure(err) {
 		r.add(p, statusUnknown, err.Error())
@@ -144,7 +146,7 @@ func (r *report) addFailure(p part, err error) {
 	}
 }
 
-// failure returns the error with which the command ends.
+// failure returns the error with which `data verify` exits after printing the report, or nil.
 func (r *report) failure() error {
 	switch {
 	case r.Starts:

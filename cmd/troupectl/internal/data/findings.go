@@ -14,7 +14,9 @@ import (
 	"troupe/storeactor"
 )
 
-// applyFindings reads what the member's own checks have found, and refuses the database if a start would.
+// applyFindings reads the faults that the member itself has recorded in member/findings. If one of them is a corrupt
+// database, applyFindings checks the database against that record, as a starting member does. If the corruption may
+// still be there, it sets m.DatabaseErr.
 func (m *member) applyFindings() {
 	m.stored, _, m.storedErr = m.files.Findings()
 	damage, _ := m.stored.Of(proto.DatabaseDamaged)
@@ -33,7 +35,8 @@ func (m *member) applyFindings() {
 	}
 }
 
-// logLoss says what the member's log, which ends at last, is known to have lost.
+// logLoss returns what is known about entries that the member's log has lost at its end. last is the index at which the
+// log ends.
 func (m *member) logLoss(last proto.Index) walmatch.LogLoss {
 	s := walmatch.LogLossOf(m.stored, last)
 	if m.WAL != nil && m.WAL.OriginalLast > s.Reached {
@@ -42,7 +45,8 @@ func (m *member) logLoss(last proto.Index) walmatch.LogLoss {
 	return s
 }
 
-// renewedChecksums describes the checksums if a start has computed them anew. Otherwise it returns "".
+// renewedChecksums returns a description of the database's checksums if the member once started without valid checksums
+// and computed new ones. Otherwise it returns "".
 func (m *member) renewedChecksums() string {
 	missing, found := m.stored.Of(proto.ChecksumsMissing)
 	if !found {
@@ -63,7 +67,8 @@ func (v *verifier) describeFindings() {
 	}
 }
 
-// doubts lists what the stored findings and failed reads leave open about a salvage.
+// doubts returns warnings about the result of salvaging by the plan p. They are based on failed reads, and on the
+// faults that the member itself has recorded.
 func (m *member) doubts(p *plan) (doubts []string) {
 	for _, err := range []error{m.DatabaseErr, m.WALErr, m.PairErr, m.storedErr} {
 		if proto.IsIOFailure(err) {

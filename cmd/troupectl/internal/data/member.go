@@ -19,16 +19,19 @@ import (
 type member struct {
 	*walmatch.Examination
 	files walmatch.Dir
-	// lock keeps the member from starting. It is nil without a database.
+	// lock is the open database file, whose lock keeps the member from starting. It is nil if there is no database.
 	lock disk.File
-	// stored are the member's own findings, unless storedErr is set.
+	// stored are the faults that the member itself has recorded in member/findings. storedErr is set if that file could
+	// not be read.
 	stored    findings.List
 	storedErr error
-	// onlyFindingShows means that the database passes its checks, but may still have the damage of a stored finding.
+	// onlyFindingShows is true if the database passes all checks, but may still contain corruption that the member has
+	// recorded in member/findings.
 	onlyFindingShows bool
 }
 
-// openMember returns an error only if the directory cannot be examined. The caller closes the result.
+// openMember locks and examines the data directory of a stopped member. It returns an error only if the directory
+// cannot be examined, and not if the files are corrupt. The caller closes the result.
 func openMember(dir, walDir string) (*member, error) {
 	files, err := locate(dir, walDir)
 	if err != nil {
@@ -53,10 +56,12 @@ func openMember(dir, walDir string) (*member, error) {
 	return m, nil
 }
 
-// linkWAL is the remedy for a member with --wal-dir among several.
+// linkWAL is the advice for comparing several directories whose members use --wal-dir, because that flag can be passed
+// only for a single directory.
 const linkWAL = "make each member/wal a link to its member's --wal-dir, or an empty directory if the WAL is lost"
 
-// openMemberWithItsWAL is openMember for one of several directories, which cannot have a --wal-dir.
+// openMemberWithItsWAL is like openMember, for one of several directories. No --wal-dir can be passed then, so the WAL
+// must be in member/wal.
 func openMemberWithItsWAL(dir string) (*member, error) {
 	m, err := openMember(dir, "")
 	if errors.Is(err, errNoWALDir) {
@@ -89,11 +94,12 @@ func locate(dir, walDir string) (files walmatch.Dir, err error) {
 
 func (m *member) close() {
 	if m.lock != nil {
-		_ = m.lock.Close() // it is only read
+		_ = m.lock.Close() // nothing was written to the file
 	}
 }
 
-// explainAccessError explains an error that says nothing about the data. It returns nil for all others.
+// explainAccessError returns an error with advice if err means that the directory is locked or that a permission is
+// missing. Neither is a sign of corruption. For any other error, it returns nil.
 func explainAccessError(err error) error {
 	switch {
 	case errors.Is(err, disk.ErrLocked):
@@ -104,7 +110,8 @@ func explainAccessError(err error) error {
 	return nil
 }
 
-// failedRead explains an error that leaves the condition of a file unknown. It returns nil for all others.
+// failedRead returns an error with advice if err is an I/O error, which leaves open whether the file is intact. For any
+// other error, it returns nil.
 func failedRead(err error) error {
 	if !proto.IsIOFailure(err) {
 		return nil

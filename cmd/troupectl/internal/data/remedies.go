@@ -21,7 +21,7 @@ import (
 
 const unknownName = "NAME"
 
-// compareCommand ranks this directory among those of the other members.
+// compareCommand returns the command that ranks this data directory among the directories of the other members.
 func (m *member) compareCommand() string {
 	command := "troupectl data verify " + quote(m.files.Data) + " OTHER_DATA_DIR..."
 	if m.hasBackup() {
@@ -30,7 +30,8 @@ func (m *member) compareCommand() string {
 	return command
 }
 
-// survivors is the remedy for a cluster without a quorum. One directory does not show which copy is the best.
+// survivors returns the remedy for a cluster without a quorum, which is to compare all members' directories first. One
+// directory alone does not show which member has the best copy.
 func (v *verifier) survivors() remedy {
 	holds := "These files"
 	if v.Log != nil {
@@ -41,7 +42,7 @@ func (v *verifier) survivors() remedy {
 		"machine. This command ranks them, and says what each choice gives up.", []string{v.compareCommand()}}
 }
 
-// backupCost says what a restore from a backup gives up.
+// backupCost returns sentences that describe what a restore from a backup would lose.
 func (v *verifier) backupCost() string {
 	const unknown = " All writes after the backup are lost, and their number cannot be known here."
 	if v.Log == nil {
@@ -50,7 +51,8 @@ func (v *verifier) backupCost() string {
 	return fmt.Sprintf("%s This WAL reaches index %d.", unknown, v.Log.LastIndex)
 }
 
-// remedies lists the ways to recover, the best copy first. A salvage is last, because it can keep a changed value.
+// remedies lists the ways to recover, the best source of data first. Salvaging comes last, because the result can
+// contain a value that the corruption has changed.
 func (v *verifier) remedies() (all []remedy) {
 	if !v.Damaged && !proto.IsIOFailure(v.Refusal()) {
 		if len(v.expendable) == 0 {
@@ -100,7 +102,8 @@ func (v *verifier) remedies() (all []remedy) {
 	})
 }
 
-// wrongWAL returns the remedy for a database that was given the wrong WAL, if the right one is known.
+// wrongWAL returns the remedy for a database that is paired with the wrong WAL. It returns nil unless the files show
+// which WAL is the right one.
 func (v *verifier) wrongWAL() []remedy {
 	switch {
 	case v.Database != nil && v.PairErr != nil && walmatch.JustRestored(v.State()):
@@ -114,7 +117,7 @@ func (v *verifier) wrongWAL() []remedy {
 	return nil
 }
 
-// moveDefaultWAL returns the commands that replace the WAL in --wal-dir with the one in the data directory.
+// moveDefaultWAL returns the commands that replace the WAL in --wal-dir with the WAL in the data directory.
 func (m *member) moveDefaultWAL() []string {
 	dir := m.files.WALDir()
 	return append(setSegmentsAside(dir), "mkdir -p -m 700 "+quote(dir),
@@ -122,7 +125,8 @@ func (m *member) moveDefaultWAL() []string {
 		"mv "+quote(m.files.DefaultWAL())+"/*.wal "+quote(dir))
 }
 
-// setSegmentsAside returns the commands that empty a WAL directory. It may be a mount point, which cannot be renamed.
+// setSegmentsAside returns the commands that move all WAL segments in dir to a new subdirectory wal-*.broken. They do
+// not rename dir itself, because it may be a mount point.
 func setSegmentsAside(dir string) []string {
 	if exists, err := raftactor.LogExists(disk.ReadOnly(), dir); err != nil || !exists {
 		return []string{}
@@ -135,7 +139,7 @@ func (v *verifier) mayHavePeers() bool {
 	return v.checkSalvageable() != nil || len(v.members().Members) != 1
 }
 
-// members returns the cluster as far as the files show it.
+// members returns the cluster's latest membership, as far as this member's files show it.
 func (v *verifier) members() *proto.Membership {
 	var entries []*raftpb.Entry
 	if v.WAL != nil {
@@ -144,7 +148,8 @@ func (v *verifier) members() *proto.Membership {
 	return raftactor.LastKnownMembers(v.files.Disk, v.files.Snap(), v.State(), entries)
 }
 
-// identity describes this member, with placeholders for what the damage hides.
+// identity returns this member's ID, name and peer URLs. It returns a placeholder in capitals for each value that
+// cannot be read from the files.
 func (v *verifier) identity() (id, name string, peerURLs []string) {
 	id = "MEMBER_ID"
 	dir := v.files.WALDir()
@@ -165,7 +170,7 @@ func (v *verifier) identity() (id, name string, peerURLs []string) {
 	return id, cmp.Or(self.Name, unknownName), self.PeerURLs
 }
 
-// setAside returns the commands that rename those paths that exist.
+// setAside returns the commands that rename each existing path to PATH.broken.
 func setAside(paths ...string) []string {
 	commands := []string{}
 	for _, path := range paths {

@@ -20,7 +20,8 @@ import (
 // salvageOptions are the flags of `data salvage`.
 type salvageOptions struct {
 	walDir, outputDir string
-	// peerURLs and auth supply what the damage hides. They may be empty.
+	// peerURLs and auth supply facts that the corruption has made unreadable: the member's peer URLs, and whether
+	// authentication is on. Each is empty unless the user has passed its flag.
 	peerURLs, auth string
 }
 
@@ -30,8 +31,9 @@ var (
 	errPartialHistory = errors.New("the WAL does not hold the database's whole history")
 )
 
-// salvage saves what is readable in a data directory as a new cluster of one member. New IDs keep it apart from the old
-// members, which it might contradict: it has forgotten its votes, and perhaps writes.
+// salvage saves what is readable in a data directory, as a new cluster of one member. The result gets new cluster and
+// member IDs, so that it cannot talk to the old members. It might contradict them, because it has forgotten its votes
+// and perhaps some writes.
 func salvage(ctx context.Context, dir string, o salvageOptions) (*salvaged, error) {
 	m, err := openMember(dir, o.walDir)
 	if err != nil {
@@ -80,7 +82,7 @@ func (m *member) checkOutput(dir string) error {
 	return snapshotfile.RequireEmpty(dir)
 }
 
-// execute writes the new directory. After an error nothing of it is left.
+// execute writes the new data directory according to p. If it fails, it leaves nothing of that directory behind.
 func (m *member) execute(ctx context.Context, p *plan, o salvageOptions) (*salvaged, error) {
 	members := raftactor.LastKnownMembers(m.files.Disk, m.files.Snap(), p.base, p.wal.Entries)
 	target, err := newCluster(members, p, o)
@@ -94,7 +96,8 @@ func (m *member) execute(ctx context.Context, p *plan, o salvageOptions) (*salva
 			"timed out may have taken effect.", p.reach()))
 	}
 	if len(r.Lost)+len(r.Unverified) > 0 {
-		// An entry adds at most one revision, so this is more than the member can have lost.
+		// An entry adds at most one revision, so a bump based on the last index exceeds the number of revisions that the
+		// member can have lost.
 		target.BumpRevision = replay.BumpFor(int64(cmp.Or(p.wal.Last, p.reach())))
 	}
 	if m.State().Index > 0 && !m.Database.Verified {
@@ -105,7 +108,8 @@ func (m *member) execute(ctx context.Context, p *plan, o salvageOptions) (*salva
 	restored, err := snapshotfile.RestoreFrom(ctx, target, func(path string, _ int) error {
 		db, err := p.build(ctx, path)
 		r.AuthEnabled = db.AuthEnabled
-		// This is known only now. A plan that proves partial gives way to the next, which may demand --auth.
+		// Reject a needless --auth only after the build has succeeded. If the build fails with errPartialHistory, the next
+		// plan is tried, and that plan may need --auth.
 		if err == nil && p.damaged == nil && o.auth != "" {
 			return errors.New("the records of authentication are not damaged: leave out --auth")
 		}
@@ -121,7 +125,7 @@ func (m *member) execute(ctx context.Context, p *plan, o salvageOptions) (*salva
 	return r, nil
 }
 
-// newCluster describes a cluster of this member alone.
+// newCluster returns the restore options for a new cluster whose only member is the salvaged member.
 func newCluster(members *proto.Membership, p *plan, o salvageOptions) (target snapshotfile.RestoreOptions, err error) {
 	id := p.wal.Meta.Member
 	self := members.Member(id)
@@ -138,12 +142,14 @@ func newCluster(members *proto.Membership, p *plan, o salvageOptions) (target sn
 	if urls == "" {
 		return target, errors.New("the files do not say which member this is: pass its --initial-advertise-peer-urls")
 	}
-	name := cmp.Or(self.Name, "default") // a member publishes its name when it starts
+	name := cmp.Or(self.Name, "default") // the name is empty if the member has never started
 	return snapshotfile.RestoreOptions{DataDir: o.outputDir, Name: name, PeerURLs: urls, Token: copies.NewToken(),
 		InitialCluster: name + "=" + strings.ReplaceAll(urls, ",", ","+name+"=")}, nil
 }
 
-// chooseAuth applies --auth, and demands it where the damage leaves a doubt.
+// chooseAuth applies choice, the value of --auth, to a corrupt database. It returns an error if choice is empty
+// although the corruption hides whether authentication was on. It also returns an error if authentication may be on,
+// but the user root is not readable.
 func (p *plan) chooseAuth(choice string) error {
 	const off = "--auth=off lets every client in until you run `troupectl auth enable`"
 	db := p.damaged
@@ -159,20 +165,20 @@ func (p *plan) chooseAuth(choice string) error {
 	return nil
 }
 
-// build writes the new database and describes it.
+// build writes the new database to path, and returns a description of that database.
 func (p *plan) build(ctx context.Context, path string) (db storeactor.DatabaseInfo, err error) {
 	if p.writeBase != nil {
 		if err := p.writeBase(path); err != nil {
 			return db, err
 		}
 	}
-	// Even without entries, this shows that a member can load the database.
+	// ApplyWAL runs even if there are no entries, because it also proves that a member can load the database.
 	if err := snapshotfile.ApplyWAL(ctx, path, p.wal.Entries); err != nil {
 		return db, fmt.Errorf("apply the WAL: %w", err)
 	}
 	db, err = storeactor.InspectDatabase(path, "")
 	if err == nil && db.Revision < p.revisionMin {
-		err = errPartialHistory // as after etcd has begun a new WAL beside an old database
+		err = errPartialHistory // for example, etcd began a new WAL beside an old database
 	}
 	return db, err
 }

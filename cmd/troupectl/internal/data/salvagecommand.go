@@ -55,19 +55,19 @@ type salvaged struct {
 	snapshotfile.Restored
 	// HasBackup means that the member has a continuous backup.
 	HasBackup bool `json:"archived"`
-	// Source is what the WAL's requests were applied to, and Applied their number.
+	// Source describes the database to which the WAL's requests were applied. Applied is the number of those requests.
 	Source      string   `json:"source"`
 	Applied     int      `json:"applied"`
 	Lost        []string `json:"lost,omitempty"`
 	Unverified  []string `json:"unverified,omitempty"`
 	AuthEnabled bool     `json:"auth_enabled"`
-	// HadPeers is false if the member is known to have been alone.
+	// HadPeers is false if the member is known to have been the only member of its cluster.
 	HadPeers bool `json:"had_peers"`
-	// Commands put the result in place.
+	// Commands are the shell commands that replace the member's files with the salvaged files.
 	Commands []string `json:"commands"`
 	// LastIndex is the index of the last entry that the result includes.
 	LastIndex proto.Index `json:"last_index"`
-	// compare is the command that ranks the original among the other members' directories.
+	// compare is the command that ranks the original data directory among the other members' directories.
 	compare string
 }
 
@@ -112,8 +112,8 @@ func printList(w io.Writer, title string, lines []string) {
 	}
 }
 
-// putInPlace returns the commands that exchange the member's files for the new ones, and keep the old. They rename
-// neither the data directory nor --wal-dir, which may be mount points.
+// putInPlace returns the commands that replace the member's files with the salvaged files, and keep the old files under
+// other names. The commands rename neither the data directory nor --wal-dir, because those may be mount points.
 func (m *member) putInPlace(r snapshotfile.Restored) (commands []string) {
 	old := filepath.Join(m.files.Data, "member")
 	if info, err := os.Stat(old); err == nil {

@@ -15,13 +15,14 @@ import (
 	"troupe/storeactor"
 )
 
-// plan is one way to a new database: a base, and the WAL's entries that follow it.
+// plan is one way to build the salvaged database. It consists of a database to start from, called the base, and the WAL
+// entries that are applied to the base.
 type plan struct {
 	source string
 	base   raftactor.DatabaseState
-	// writeBase creates the base at a path. It is nil for an empty one.
+	// writeBase writes the base database to path. It is nil if the plan starts from an empty database.
 	writeBase func(path string) error
-	// damaged is the base, if that is what is left of a damaged database.
+	// damaged is the corrupt database whose readable records form the base. It is nil for any other base.
 	damaged *storeactor.DamagedDatabase
 	wal     *raftactor.SalvagedLog
 	// revisionMin is a revision that the member is known to have reached.
@@ -29,10 +30,11 @@ type plan struct {
 	lost, unverified []string
 }
 
-// reach is the last index that the result includes.
+// reach returns the index of the last entry that the plan's result includes.
 func (p *plan) reach() proto.Index { return p.base.Index + proto.Index(len(p.wal.Entries)) }
 
-// checkSalvageable refuses files whose trouble is not damage.
+// checkSalvageable returns an error if the files have a problem other than corruption, which a salvage would not fix.
+// That is a failed read, data from too old an etcd, or a WAL that belongs to another database.
 func (m *member) checkSalvageable() error {
 	lostData := errors.Is(m.PairErr, raftactor.ErrFileBehindLog) || errors.Is(m.PairErr, raftactor.ErrFileAheadOfLog)
 	switch {
@@ -51,7 +53,7 @@ func foreignWAL(reason error) error {
 		"empty directory to save the database alone", reason)
 }
 
-// openDatabase returns an empty reader for a database that is missing.
+// openDatabase opens the member's database for reading. If the file is missing, it returns an empty reader.
 func (m *member) openDatabase() (content *io.SectionReader, closeFile func(), err error) {
 	file, err := m.files.Disk.Open(m.DatabasePath)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -67,7 +69,7 @@ func (m *member) openDatabase() (content *io.SectionReader, closeFile func(), er
 	return io.NewSectionReader(file, 0, size), func() { _ = file.Close() }, nil
 }
 
-// plans returns the ways to a new database, the best first.
+// plans returns the possible ways to build the salvaged database, the best first.
 func (m *member) plans(ctx context.Context, database *io.SectionReader) ([]*plan, error) {
 	if m.State().Index > 0 {
 		p := m.soundBase(ctx, database)
@@ -94,7 +96,9 @@ func (m *member) plans(ctx context.Context, database *io.SectionReader) ([]*plan
 	if err := m.addWAL(rebuild); err != nil {
 		return nil, err
 	}
-	// The WAL may be an older copy. Its revision alone does not show that, because leases and users have none.
+	// Rebuilding from the WAL alone is the best plan only if the WAL is complete. The WAL may be an older copy, so its
+	// last index is compared with the database's applied index. Comparing revisions would not be enough, because changes
+	// to leases and users do not create a revision.
 	whole := rebuild.reach() >= rebuild.wal.Last
 	if whole && rebuild.reach() < db.Index {
 		whole = !db.IndexIntact()
@@ -116,7 +120,8 @@ func (m *member) soundBase(ctx context.Context, database *io.SectionReader) *pla
 	}}
 }
 
-// addWAL gives a plan the entries that follow its base, and notes those that it cannot have.
+// addWAL sets p.wal to the WAL entries that follow the plan's base. It records in p.lost and p.unverified which entries
+// are missing or cannot be applied.
 func (m *member) addWAL(p *plan) (err error) {
 	if p.wal, err = raftactor.SalvageLog(m.files.Disk, m.files.WALDir(), p.base.Index); err != nil {
 		return err
@@ -124,7 +129,7 @@ func (m *member) addWAL(p *plan) (err error) {
 	wal := p.wal
 	switch {
 	case p.writeBase == nil && !wal.FromEmpty,
-		len(wal.Entries) > 0 && proto.Term(wal.Entries[0].GetTerm()) < p.base.Term: // a later leader has replaced them
+		len(wal.Entries) > 0 && proto.Term(wal.Entries[0].GetTerm()) < p.base.Term: // a later leader replaced these entries
 		wal.Entries = nil
 	case p.writeBase != nil && p.base.Index == 0:
 		wal.Entries = nil

@@ -15,7 +15,8 @@ import (
 	"troupe/storeactor"
 )
 
-// snapFileBytesMax is far above any .snap file, which is read into memory.
+// snapFileBytesMax limits the size of a .snap file, because the check reads the whole file into memory. Real files are
+// far smaller.
 const snapFileBytesMax = 512 << 20
 
 const noChecksums = "no valid checksums, because etcd, a tool or a troupe before 0.5 wrote it last, so a changed " +
@@ -25,11 +26,12 @@ const noChecksums = "no valid checksums, because etcd, a tool or a troupe before
 type verifier struct {
 	report
 	*member
-	// expendable are damaged .snap files.
+	// expendable are the paths of corrupt .snap files, which troupe does not need for a start.
 	expendable []string
 }
 
-// verify returns an error if the directory cannot be examined, and reports damage otherwise.
+// verify checks one data directory. Corruption is described in the report. verify returns an error only if the
+// directory cannot be examined.
 func verify(dir, walDir string) (*report, error) {
 	m, err := openMember(dir, walDir)
 	if err != nil {
@@ -61,7 +63,8 @@ func (m *member) examine() (*verifier, error) {
 	return v, nil
 }
 
-// describePeers warns that one directory does not show which member to continue from.
+// describePeers adds notes to the report if the cluster may have other members. They warn that one directory alone does
+// not show which member to continue from.
 func (v *verifier) describePeers() {
 	if v.Log == nil || !v.mayHavePeers() {
 		return
@@ -219,8 +222,9 @@ func (v *verifier) describePair() {
 	}
 }
 
-// checkConfStates compares the copies of raft's configuration with the members. The database's copy is no damage:
-// etcdutl's restore leaves the old one, and etcd never reads it.
+// checkConfStates compares the database's membership with the two stored copies of raft's ConfState, which are in the
+// WAL's snapshot and in the database. A mismatch in the database's copy does not count as corruption, because etcdutl's
+// restore leaves the old ConfState there, and etcd never reads it.
 func (v *verifier) checkConfStates() {
 	db, start := v.State(), v.WAL.Start
 	want := raftactor.ConfStateOf(db.Membership)
