@@ -13,28 +13,31 @@ import (
 	"time"
 )
 
-// peerProbeTimeout is short because a member that is really down may never answer.
+// peerProbeTimeout limits a probe of a peer port. It is short, because a member that is really down may never respond.
 const peerProbeTimeout = 2 * time.Second
 
-// signs are what shows that a process runs at the addresses of a member that takes no part in the cluster.
+// signs are the hints that some process runs at a member's addresses, although the member takes no part in the cluster.
 type signs struct {
-	// otherCluster and otherMember are the IDs that it reported, if they are not the member's.
+	// otherCluster and otherMember are the cluster ID and the member ID that the process has reported. Each is empty
+	// unless it differs from the expected ID.
 	otherCluster, otherMember string
-	// clientTLS means that TLS failed on the client port, and silent that the port did not answer.
+	// clientTLS is true if the TLS handshake failed on the client port. silent is true if a call to that port timed out.
 	clientTLS, silent bool
-	// unreached means that no call got as far as a login. waiting is the reason of a member that serves nothing yet.
+	// unreached is true if no call got as far as a login. waiting is the reason that a running member gives for not
+	// serving yet.
 	unreached bool
 	waiting   string
-	// peerPort says how the peer port answered; it is empty if it did not.
+	// peerPort describes the response of the peer port. It is empty if the port did not respond.
 	peerPort string
 }
 
-// probePeerPort looks for a process at the member's peer URLs. It sends no credentials. An accepted connection proves
-// nothing, because a proxy accepts it too.
+// probePeerPort checks whether a process runs at the member's peer URLs, without sending any credentials. It needs to
+// see a TLS certificate or a response with a cluster ID. An accepted connection alone proves nothing, because a proxy
+// accepts connections too.
 func (p *probe) probePeerPort(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, peerProbeTimeout)
 	defer cancel()
-	// Trusting no CA ends the handshake at the server's certificate.
+	// The transport trusts no CA, so a TLS handshake ends with an error that contains the server's certificate.
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: x509.NewCertPool()}, DisableKeepAlives: true}
 	for _, peer := range p.PeerURLs {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(peer, "/")+"/members", nil)
@@ -79,8 +82,9 @@ func (f facts) listed(id string) bool {
 	return slices.ContainsFunc(f.members, func(m *member) bool { return m.ID == id })
 }
 
-// wrongCluster reports a member whose address answers for another cluster. That does not prove the member at fault: a
-// stale DNS name may lead to a healthy member of that cluster. removable means that this cluster can do without it.
+// wrongCluster reports that a member of another cluster responds at the address of m. That does not prove that m is at
+// fault, because a stale DNS name may lead to a healthy member of the other cluster. removable is true if this cluster
+// can do without m.
 func (j *diagnosis) wrongCluster(m *member, removable bool) {
 	var ids []string
 	if m.otherMember != "" {
@@ -107,7 +111,8 @@ func (j *diagnosis) wrongCluster(m *member, removable bool) {
 	}
 }
 
-// absent reports a member that neither answers nor is connected to its peers.
+// absent reports a member that neither responds to doctor nor is connected to its peers. removable is true if the
+// cluster can do without the member.
 func (j *diagnosis) absent(m *member, removable bool) {
 	start := "Start it."
 	if m.silent {

@@ -26,8 +26,9 @@ func (p *probe) handshakes(ctx context.Context) {
 	}
 }
 
-// handshakeURLs returns the client URLs whose certificates count. Behind a forwarded port, the advertised ones may
-// lead to another server.
+// handshakeURLs returns the client URLs whose certificates doctor checks. It prefers an address from --endpoints to the
+// advertised client URLs. If the user reaches the member through a forwarded port, the advertised URLs may lead to
+// another server.
 func (p *probe) handshakeURLs() []string {
 	hasHTTPS := slices.ContainsFunc(p.Endpoints, func(url string) bool { return strings.HasPrefix(url, "https://") })
 	if !p.Given || hasHTTPS {
@@ -38,10 +39,11 @@ func (p *probe) handshakeURLs() []string {
 			return []string{"https://" + address}
 		}
 	}
-	return p.ClientURLs // the member may have a TLS port beside the given one
+	return p.ClientURLs // the address in --endpoints has no TLS, but the member may also have a TLS port
 }
 
-// presented trusts no CA, so the handshake ends at the server's certificate and needs no credentials.
+// presented returns the earliest expiry in the certificate chain that the server at address presents. It trusts no CA,
+// so the handshake ends at the server's certificate and needs no credentials.
 func presented(ctx context.Context, source, address string) certificate {
 	dialer := tls.Dialer{Config: &tls.Config{RootCAs: x509.NewCertPool()}}
 	conn, err := dialer.DialContext(ctx, "tcp", address)

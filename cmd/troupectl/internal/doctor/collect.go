@@ -21,12 +21,12 @@ import (
 type probe struct {
 	*member
 	env    *cli.Env
-	client *clientv3.Client // nil unless the member answered its first Status call
+	client *clientv3.Client // nil unless the member responded to the first Status call
 }
 
 func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 	var f facts
-	ctx = cli.ExpectDenial(ctx) // a check that the user may not make is skipped
+	ctx = cli.ExpectDenial(ctx) // doctor skips a check that is denied to the user
 	listed, err := o.findMembers(ctx)
 	if errors.Is(err, cli.ErrSeveralClusters) {
 		return f, err
@@ -49,7 +49,7 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 			p.sample = p.takeSample(ctx, p.statusError)
 		}
 		p.read(ctx)
-		if p.readError != "" { // a write that hangs has had the time to show
+		if p.readError != "" { // scrape again, because a hanging disk write has had time to show in the metrics
 			if later, err := p.scrape(ctx); err == nil {
 				p.metrics = later
 			}
@@ -72,7 +72,8 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 	return f, ctx.Err()
 }
 
-// connect takes the first sample, at the first endpoint where the member answers.
+// connect tries the member's endpoints in order, and takes the first sample at the first endpoint where the member
+// responds.
 func (p *probe) connect(ctx context.Context) {
 	p.statusError = memberlist.NoEndpoint
 	for _, p.endpoint = range p.Endpoints {
@@ -100,7 +101,8 @@ func (p *probe) close() {
 	}
 }
 
-// takeSample takes a sample. clientError says why there is no client.
+// takeSample reads the member's status and metrics. If p.client is nil, clientError is the reason, and becomes the
+// sample's statusError.
 func (p *probe) takeSample(ctx context.Context, clientError string) sample {
 	s := sample{statusError: clientError}
 	var err error
@@ -108,7 +110,7 @@ func (p *probe) takeSample(ctx context.Context, clientError string) sample {
 		s.state, err = p.status(ctx)
 		s.statusError = memberlist.Reason(err)
 	}
-	if p.otherCluster != "" { // its metrics may carry the same member ID
+	if p.otherCluster != "" { // skip the metrics, because the other cluster's member may have the same member ID
 		return s
 	}
 	if s.metrics, err = p.scrape(ctx); err != nil {
@@ -119,7 +121,7 @@ func (p *probe) takeSample(ctx context.Context, clientError string) sample {
 	} else if s.state == nil {
 		s.state = s.metrics.state()
 	} else {
-		s.state.quota = cmp.Or(s.state.quota, s.metrics.state().quota) // older etcd versions report none
+		s.state.quota = cmp.Or(s.state.quota, s.metrics.state().quota) // the status of older etcd versions has no quota
 	}
 	if s.metrics.number("troupe_archive_failing") == 1 {
 		s.backupReason = p.backupReason(ctx)
@@ -127,7 +129,8 @@ func (p *probe) takeSample(ctx context.Context, clientError string) sample {
 	return s
 }
 
-// alarmText matches an alarm among the errors of a status. The Alarm call needs a quorum, and on etcd is a raft entry.
+// alarmText matches an alarm among the errors in a Status response. doctor does not use the Alarm RPC, because that
+// needs a quorum, and on etcd it writes a raft entry.
 var alarmText = regexp.MustCompile(`^(?:memberID:\s*(\d+)\s+)?alarm:\s*(\w+)`)
 
 func (p *probe) status(ctx context.Context) (*state, error) {
@@ -150,7 +153,7 @@ func (p *probe) status(ctx context.Context) (*state, error) {
 		quota: r.DbSizeQuota}
 	for _, text := range r.Errors {
 		if match := alarmText.FindStringSubmatch(text); match != nil {
-			owner, _ := strconv.ParseUint(match[1], 10, 64) // 0 is omitted
+			owner, _ := strconv.ParseUint(match[1], 10, 64) // the text omits a member ID of 0
 			s.alarms = append(s.alarms, alarm{memberlist.Hex(owner), match[2]})
 		}
 	}
@@ -158,7 +161,9 @@ func (p *probe) status(ctx context.Context) (*state, error) {
 }
 
 func (p *probe) scrape(ctx context.Context) (metrics, error) {
-	if p.silent && !p.reachable() { // a member that starts answers this at once, and a frozen one never
+	// The gRPC call has timed out, so use a short timeout. A starting member serves its metrics at once, and a frozen
+	// member never does.
+	if p.silent && !p.reachable() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, p.env.ProbeTimeout())
 		defer cancel()
@@ -171,13 +176,15 @@ func (p *probe) scrape(ctx context.Context) (metrics, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.PeerURLs == nil { // a bare endpoint
+	if p.PeerURLs == nil { // there is no member list that tells whether this is a learner
 		p.Learner = m.number("etcd_server_is_learner") == 1
 	}
 	return m, p.identify(label(m.first("etcd_server_id"), "server_id"))
 }
 
-// identify rejects the answer of another member, as a load balancer or a wrong advertised URL yields.
+// identify returns an error unless id, the member ID in a response, belongs to the probed member. Another member may
+// respond because of a load balancer or a wrong advertised URL. If the probed member's ID is not known yet, identify
+// stores id.
 func (p *probe) identify(id string) error {
 	if id == "" {
 		return fmt.Errorf("%s is not a member", p.endpoint)
@@ -190,7 +197,8 @@ func (p *probe) identify(id string) error {
 	return nil
 }
 
-// read makes a linearizable read that needs no permission on any key.
+// read checks whether the member completes a linearizable read. It reads the member list, which needs no permission on
+// any key.
 func (p *probe) read(ctx context.Context) {
 	if !p.serves() {
 		return

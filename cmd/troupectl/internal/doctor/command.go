@@ -1,5 +1,5 @@
-// Package doctor implements troupectl doctor. collect reads facts from all members without changing anything, and
-// judge, a pure function, turns them into findings with fixes.
+// Package doctor implements troupectl doctor. The function collect reads facts from all members without changing
+// anything. The pure function diagnose turns those facts into findings, which are problems with their fixes.
 package doctor
 
 import (
@@ -115,8 +115,9 @@ func run(cmd *cobra.Command, e *cli.Env, o options) error {
 	return nil
 }
 
-// connectionFlags returns the settings, from flags or variables, that a command needs to connect. It omits the
-// password, the token, and the TLS settings that come from variables, which the same shell still has.
+// connectionFlags returns the flags that a command printed by doctor needs in order to connect as doctor did. The
+// values come from doctor's own flags or environment variables. The password and the token are left out. So are the TLS
+// settings that come from environment variables, because the user's shell still has those.
 func connectionFlags(cmd *cobra.Command) (flags []string) {
 	for _, name := range []string{
 		"cacert", "cert", "key", "insecure-skip-tls-verify", "insecure-transport", "dial-timeout", "user",
@@ -124,7 +125,8 @@ func connectionFlags(cmd *cobra.Command) (flags []string) {
 		flag := cmd.Flag(name)
 		value := flag.Value.String()
 		if name == "user" {
-			// The flag would hide the password in the variable.
+			// Strip the password. If ETCDCTL_USER has a password for this user, leave out --user altogether, because the flag
+			// would override the variable and so lose the password.
 			value, _, _ = strings.Cut(value, ":")
 			if strings.HasPrefix(os.Getenv("ETCDCTL_USER"), value+":") {
 				continue

@@ -13,7 +13,8 @@ import (
 	"troupe/proto/backuphealth"
 )
 
-// backupReport reads the metrics of a member with --backup-url.
+// backupReport builds the state of the continuous backup from a member's metrics. configured is false if the member has
+// no --backup-url.
 func (m metrics) backupReport() (r backuphealth.Report, configured bool) {
 	seconds := func(name string) time.Duration { return time.Duration(m.number(name) * float64(time.Second)) }
 	r = backuphealth.Report{
@@ -65,7 +66,7 @@ func (j *diagnosis) continuousBackup(scraped []*member) {
 			fix = "Fix what fails on " + strings.Join(s.Failing, ", ") + "."
 		}
 		var commands []string
-		if server := j.server(); server != nil { // a learner may refuse snapshots
+		if server := j.server(); server != nil { // ask a voter, because a learner may refuse a snapshot
 			fix, commands = fix+" Take a backup now:", []string{j.saveBackup(server)}
 		}
 		j.find(critical, nil, problem, fix, commands...)
@@ -96,7 +97,9 @@ func isNotOwner(m backuphealth.Member) bool { return m.Cause == backuphealth.Own
 
 func hasOtherTimeline(m backuphealth.Member) bool { return m.Cause == backuphealth.Timelines }
 
-// survivors compares the voters of a cluster without a leader with its archive, before the operator picks one.
+// survivors applies only to a cluster without a leader. It reports a finding if the continuous backup reaches a later
+// revision than all reachable voters, or if the backup's end is unknown. The operator needs to know that before
+// choosing a voter to continue from.
 func (j *diagnosis) survivors(backingUp []*member) {
 	voters := filter(j.members, func(m *member) bool { return m.voter() && m.reachable() })
 	if len(voters) == 0 || slices.ContainsFunc(voters, (*member).follows) {
@@ -117,7 +120,8 @@ func (j *diagnosis) survivors(backingUp []*member) {
 	}
 }
 
-// backedUpRevision is 0 unless a member without a leader has read the backup's end.
+// backedUpRevision returns the last revision in the continuous backup, as the members report it. It returns 0 unless a
+// member without a leader has read the end of the backup.
 func backedUpRevision(members []*member) (revision int64) {
 	for _, m := range members {
 		revision = max(revision, int64(m.metrics.number(backupEnd)))
@@ -129,9 +133,12 @@ func (m *member) revision() int64 {
 	return max(m.state.revision, int64(m.metrics.number("etcd_debugging_mvcc_current_revision")))
 }
 
-// unprunedChains names the chains of members that are no longer listed. In a store without conditional writes each
-// member prunes only its own chains, so those of a replaced member stay. They may hold the only copy of earlier
-// moments, or belong to another cluster with the same ID, so the operator decides.
+// unprunedChains adds a note about the backup chains whose writer is not in the member list. A chain is one unbroken
+// series of base backups and log segments.
+//
+// In an object store without conditional writes, each member prunes only its own chains, so the chains of a replaced
+// member stay forever. The operator has to decide whether to delete them. They may hold the only copy of earlier
+// restore points, or belong to another cluster with the same ID.
 func (j *diagnosis) unprunedChains(backingUp []*member) {
 	chains := slices.DeleteFunc(labelValues(backingUp, "troupe_archive_other_chain_info", "chain"), func(c string) bool {
 		owner, _ := continuous.ParseChainName(c)
@@ -145,7 +152,7 @@ func (j *diagnosis) unprunedChains(backingUp []*member) {
 	}
 }
 
-// backupFixes has the remedy for each cause.
+// backupFixes has the advice for each cause of a failing continuous backup.
 var backupFixes = map[backuphealth.Cause]string{
 	backuphealth.Store: "Check the route to its --backup-url, the credentials, and the space and permissions there.",
 	backuphealth.Lost: "Its --backup-url no longer holds what was stored. Check that it is mounted, and that nothing " +
@@ -179,7 +186,8 @@ func (j *diagnosis) backupFailure(m *member, cause backuphealth.Cause) {
 	j.find(warning, m, problem, fix)
 }
 
-// backupReason is empty for a user without the root role, and for a member of version 0.2.
+// backupReason asks the member why its continuous backup fails. It returns "" if the user lacks the root role, or if
+// the member runs troupe 0.2.
 func (p *probe) backupReason(ctx context.Context) string {
 	var r backuphealth.Report
 	if page, err := p.env.Get(ctx, p.endpoint, backuphealth.StatusPath); err != nil || json.Unmarshal(page, &r) != nil {

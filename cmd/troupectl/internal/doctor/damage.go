@@ -11,18 +11,20 @@ import (
 
 const (
 	lastCheckMetric = "troupe_database_last_check_timestamp_seconds"
-	// checkAgeMax leaves room for two daily checks that did not finish.
+	// checkAgeMax is how old a member's last full check of its database may be. It allows for two daily checks that did
+	// not finish.
 	checkAgeMax = 72 * time.Hour
 
 	lastFindingMetric = "troupe_last_finding_timestamp_seconds"
-	// findingAgeMax is how long a stored finding fails the check. After that it is a note.
+	// findingAgeMax is how long a fault that a member has recorded makes doctor's check fail. An older fault is only a
+	// note.
 	findingAgeMax = 24 * time.Hour
 
 	diskFullMetric = "troupe_disk_full_in_seconds"
 	diskLastsMax   = 365 * 24 * time.Hour
 )
 
-// findingTexts say what each kind of finding means, and what to do about it.
+// findingTexts has the description and the advice for each kind of fault that a member can record.
 var findingTexts = map[proto.FindingKind]struct{ problem, fix string }{
 	proto.DatabaseDamaged: {"found its database damaged", checkDisk},
 	proto.WALDamaged:      {"found its WAL damaged", checkDisk},
@@ -42,7 +44,8 @@ var findingTexts = map[proto.FindingKind]struct{ problem, fix string }{
 
 const checkDisk = "Check its disk. Its log and member/findings name the file and the place."
 
-// ownMetrics are the metrics that the member's address serves, also while it waits.
+// ownMetrics returns the member's metrics. For a member that is still waiting to start, it returns the metrics of the
+// startup server, which responds at the member's address meanwhile.
 func (m *member) ownMetrics() metrics {
 	if m.metrics != nil {
 		return m.metrics
@@ -56,13 +59,15 @@ func (m *member) inState(state string) bool {
 
 func (m *member) detached() bool { return m.inState("detached") }
 
-// damaged reports whether the member knows that the content of its files is damaged.
+// damaged reports whether the member has found its files to be corrupt. It is false if the files are only unreadable,
+// or are no longer at their path.
 func (m *member) damaged() bool {
 	flagged := m.ownMetrics().number("troupe_data_damaged") == 1 && !m.detached() && !m.inState("waiting")
 	return flagged || m.inState("damaged") || m.inState("repairing")
 }
 
-// damagedMember advises the best copy that is left.
+// damagedMember reports a member with corrupt files, and advises how to continue from the best copy of the data that is
+// left.
 func (j *diagnosis) damagedMember(m *member) {
 	problem := "its files are damaged"
 	if m.inState("damaged") {
@@ -87,7 +92,8 @@ func (j *diagnosis) damagedMember(m *member) {
 	}
 }
 
-// bestCopy is the advice for damage in a cluster that shows no quorum. The finding about the quorum has the choices.
+// bestCopy returns the advice for a member with corrupt files in a cluster that shows no quorum. The ways to continue
+// are listed in the separate finding about the quorum.
 func (f facts) bestCopy() string {
 	if len(f.members) == 1 && f.listError == "" {
 		return "Keep its files, and restore the continuous backup or a snapshot, which gives up all later writes. " +
@@ -99,7 +105,8 @@ func (f facts) bestCopy() string {
 		"any finding about the quorum does, or `troupectl data verify DIR...` with the directories of all members."
 }
 
-// diskLasts says how long a member that only votes can go on appending. Its WAL is not purged meanwhile.
+// diskLasts describes how long the disk of a member will last that has a corrupt database and therefore only votes.
+// Such a member keeps appending to its WAL, and never purges it.
 func (m *member) diskLasts() string {
 	const grows = "; its WAL only grows, and "
 	series := m.metrics.first(diskFullMetric)
@@ -117,7 +124,7 @@ func (m *member) diskLasts() string {
 	}
 }
 
-// storedFindings reports the last finding of each kind.
+// storedFindings reports the latest fault of each kind that the member itself has recorded.
 func (j *diagnosis) storedFindings(m *member) {
 	for _, kind := range proto.FindingKinds() {
 		seconds := value(m.ownMetrics().find(lastFindingMetric, "kind", string(kind)))
@@ -127,7 +134,7 @@ func (j *diagnosis) storedFindings(m *member) {
 		case seconds == 0:
 		case kind == proto.ChecksumsMissing:
 			j.note(m.Name + " found no valid checksums" + when + " and computed new ones, as after a move from etcd")
-		case m.damaged() || j.now.Sub(at) > findingAgeMax: // a damaged member has better advice
+		case m.damaged() || j.now.Sub(at) > findingAgeMax: // damagedMember gives better advice for a corrupt member
 			j.note(m.Name + " " + text.problem + when)
 		default:
 			j.find(warning, m, text.problem+when, text.fix)
@@ -135,7 +142,7 @@ func (j *diagnosis) storedFindings(m *member) {
 	}
 }
 
-// damage reports what the members know of their own files.
+// damage is the check that reports what the members have found out about the integrity of their own files.
 func (j *diagnosis) damage() {
 	if first(j.members, func(m *member) bool { return m.ownMetrics()["troupe_data_damaged"] != nil }) == nil {
 		j.check.Status = notApplicable

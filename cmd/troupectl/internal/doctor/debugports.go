@@ -9,7 +9,8 @@ import (
 	"troupe/cmd/troupectl/internal/memberlist"
 )
 
-// debugPort is one of --debug-endpoints, with the member that answers there or the reason why none does.
+// debugPort is one of --debug-endpoints. It has either the ID of the member that responds there, or the error from
+// asking for that ID.
 type debugPort struct {
 	endpoint, memberID string
 	err                error
@@ -26,7 +27,8 @@ func identifyDebugPorts(ctx context.Context, e *cli.Env, endpoints []string) deb
 	return ports
 }
 
-// endpointOf returns a member's debug port, or else its client port.
+// endpointOf returns the one of --debug-endpoints at which m responds. If there is none, it returns the client endpoint
+// of m.
 func (ports debugPorts) endpointOf(m *member) string {
 	i := slices.IndexFunc(ports, func(port debugPort) bool { return port.err == nil && port.memberID == m.ID })
 	if i < 0 {
@@ -42,7 +44,7 @@ func (p *probe) readLoad(ctx context.Context, debug debugPorts) {
 	}
 	p.loadError = memberlist.Reason(err)
 	for _, port := range debug {
-		if port.err != nil { // it may be this member's
+		if port.err != nil { // the failed port may be this member's debug port
 			p.loadError += "; " + memberlist.Reason(port.err)
 		}
 	}

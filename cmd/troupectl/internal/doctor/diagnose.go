@@ -15,15 +15,16 @@ type limits struct {
 	wait, pause                     time.Duration
 }
 
-// diagnosis is the state of judge.
+// diagnosis is the working state of one call of diagnose.
 type diagnosis struct {
 	facts
 	limits limits
 	report report
-	check  check // the one in progress
+	check  check // the check in progress
 }
 
-// diagnose is a pure function: it does no I/O and reads no clock.
+// diagnose runs all checks on the facts, and returns the report. It is a pure function: it does no I/O and reads no
+// clock.
 func diagnose(f facts, l limits) report {
 	j := &diagnosis{facts: f, limits: l, report: report{Findings: []finding{}}}
 	for _, m := range f.members {
@@ -68,7 +69,7 @@ func (j *diagnosis) find(s severity, m *member, problem, fix string, commands ..
 	j.report.Findings = append(j.report.Findings, f)
 }
 
-// note records a fact that is no finding.
+// note adds text to the current check's note. A note is shown to the user, but does not make the check fail.
 func (j *diagnosis) note(text string) {
 	j.check.Note = strings.TrimPrefix(j.check.Note+"; "+text, "; ")
 }
@@ -81,7 +82,8 @@ func (j *diagnosis) skip(m *member, reason string) {
 	j.check.Skipped = append(j.check.Skipped, reason)
 }
 
-// reachableMembers returns the members that have a state, and skips the others.
+// reachableMembers returns the members whose status or metrics could be read. It records each other member as skipped
+// by the current check.
 func (j *diagnosis) reachableMembers() []*member {
 	return filter(j.members, func(m *member) bool {
 		if !m.reachable() {
@@ -91,7 +93,8 @@ func (j *diagnosis) reachableMembers() []*member {
 	})
 }
 
-// scraped returns the members that have metrics, and skips the others.
+// scraped returns the members whose metrics could be read. It records each other member as skipped by the current
+// check.
 func (j *diagnosis) scraped() []*member {
 	return filter(j.reachableMembers(), func(m *member) bool {
 		if m.metrics == nil {

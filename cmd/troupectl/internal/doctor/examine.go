@@ -12,7 +12,7 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-// Result is a report for another command to show.
+// Result is doctor's report in a form that another command can show.
 type Result struct {
 	Findings []Finding
 	Checks   []Check
@@ -23,7 +23,7 @@ type Result struct {
 // Finding is a problem with its fix.
 type Finding struct {
 	Severity, Check, Subject, Problem, Fix string
-	// Steps has the commands and choices, as doctor prints them.
+	// Steps contains the steps, commands and choices that follow the fix, as the text that doctor prints.
 	Steps string
 }
 
@@ -33,8 +33,9 @@ type Check struct {
 	Skipped            []string
 }
 
-// Examine runs the checks with their default limits. Suggested commands repeat the connection flags of cmd. Comparing
-// hashes reads every member's whole database.
+// Examine runs doctor's checks with their default limits. The commands that the result suggests repeat the connection
+// flags of cmd. The members' hashes are compared only if compareHashes is true, because that reads every member's whole
+// database.
 func Examine(ctx context.Context, cmd *cobra.Command, e *cli.Env, find FindMembers, debugEndpoints []string,
 	compareHashes bool,
 ) (Result, error) {
@@ -51,7 +52,8 @@ func Examine(ctx context.Context, cmd *cobra.Command, e *cli.Env, find FindMembe
 		})
 	}
 	for _, c := range r.Checks {
-		if c.Name == "hash" && !compareHashes && len(c.Skipped) > 0 { // the report names a flag that the caller lacks
+		// The report gives --hash-timeout as the reason, but the calling command has no such flag.
+		if c.Name == "hash" && !compareHashes && len(c.Skipped) > 0 {
 			c.Skipped = []string{"you have not asked to compare hashes"}
 		}
 		result.Checks = append(result.Checks, Check{c.Name, string(c.Status), c.Note, c.Skipped})
@@ -63,7 +65,8 @@ func Examine(ctx context.Context, cmd *cobra.Command, e *cli.Env, find FindMembe
 	return result, nil
 }
 
-// captureReport runs the doctor command in the place of another, so that both always make the same checks.
+// captureReport runs the real doctor command with the global flags of the running command, and parses doctor's JSON
+// output. That way, Examine and `troupectl doctor` always make the same checks.
 func captureReport(ctx context.Context, running cobra.Command, e *cli.Env, find FindMembers, debugEndpoints []string,
 	compareHashes bool,
 ) (r report, err error) {
@@ -78,7 +81,7 @@ func captureReport(ctx context.Context, running cobra.Command, e *cli.Env, find 
 		}
 	}
 	running.SetContext(ctx)
-	if err := doctor.RunE(&running, nil); output.Len() == 0 { // after a report, the error only repeats it
+	if err := doctor.RunE(&running, nil); output.Len() == 0 { // with a report, err only lists the failed checks
 		return r, err
 	}
 	err = json.Unmarshal(output.Bytes(), &r)

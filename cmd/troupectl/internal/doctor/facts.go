@@ -11,17 +11,19 @@ import (
 	"troupe/proto/loadreport"
 )
 
-// facts are the input of judge.
+// facts are everything that doctor has collected. They are the input of diagnose.
 type facts struct {
 	now     time.Time
 	members []*member
-	// listError says why there is no member list. The members are the configured endpoints then.
+	// listError is the reason why the member list could not be read. If it is set, members has one entry for each of
+	// --endpoints.
 	listError string
-	// records is zero unless a quota is nearly full, and a member has told what fills it.
+	// records tells how much of a database is current data and how much is history. It is zero unless a quota is nearly
+	// full and a member has reported those sizes.
 	records recordBytes
-	// ownCertificates are those of --cert and --cacert.
+	// ownCertificates are the certificates in doctor's own --cert and --cacert.
 	ownCertificates []certificate
-	// revocationLists are those of --crl-dir.
+	// revocationLists are the certificate revocation lists in --crl-dir.
 	revocationLists []revocationList
 	// flags are the connection flags that printed commands need.
 	flags []string
@@ -33,41 +35,47 @@ type facts struct {
 type member struct {
 	memberlist.Member
 	endpoint string
-	// sample was taken at least --sample after earlier.
+	// sample is the later of the two samples. It was taken at least --sample after the sample in the field earlier.
 	sample
 	earlier sample
-	// readError says why a voter that knows a leader failed a linearizable read.
+	// readError is the reason why a linearizable read has failed. Only a voter that has a leader is asked for that read.
 	readError string
-	// listed are the members that this read returned.
+	// listed is the member list that the linearizable read has returned.
 	listed []*pb.Member
 	hash   hash
-	// load is nil if the member has no such report, or loadError is set.
+	// load is the member's report on its clients' load. It is nil if the member offers no such report, or if loadError is
+	// set.
 	load      *loadreport.Report
 	loadError string
 	signs
-	// clusterVersion is such as "3.5", or empty if unknown.
+	// clusterVersion is the cluster version that the member reports, such as "3.5". It is empty if unknown.
 	clusterVersion string
-	// servesV2 means that the v2 API answers, and hasV2Keys that it lists keys.
+	// servesV2 is true if the member serves the v2 API. hasV2Keys is true if that API lists any keys.
 	servesV2, hasV2Keys bool
-	// certificates come from handshakes with a member that does not publish their expiry.
+	// certificates come from TLS handshakes with the member. They are collected only if the member does not publish the
+	// expiry of its certificates as metrics.
 	certificates []certificate
-	// admitsClient means that its peer port accepts the certificate of --cert.
+	// admitsClient is true if the member's peer port accepts the client certificate in doctor's --cert.
 	admitsClient bool
-	// hasUsers means that authentication is on. It is read only from a member that would found a cluster.
+	// hasUsers is true if authentication is on. It is read only from a member that would bootstrap a new cluster if its
+	// data directory were empty.
 	hasUsers bool
-	// view is read only from a member that has never had a leader.
+	// view is the member's own list of its peers, with the result of calling each. It is read only from a member that has
+	// never had a leader.
 	view      peerView
 	viewError string
 }
 
-// sample is one look at a member. If the Status call fails, state is derived from the metrics.
+// sample is a member's status and metrics at one point in time. If the Status call fails, state is derived from the
+// metrics.
 type sample struct {
-	state                     *state // nil if both failed
+	state                     *state // nil if neither the status nor the metrics could be read
 	metrics                   metrics
 	statusError, metricsError string
-	// startupServerMetrics are those of a member that waits. It has no state, and its metrics do not name it.
+	// startupServerMetrics are the metrics of a member that is still waiting to start. They are kept apart from metrics,
+	// because they contain no member ID and no state can be derived from them.
 	startupServerMetrics metrics
-	// backupReason is why the continuous backup fails, if the member tells this user.
+	// backupReason is the reason why the continuous backup fails, if the member reveals it to doctor's user.
 	backupReason string
 }
 
@@ -77,13 +85,14 @@ type state struct {
 	committed, applied  uint64
 	revision            int64
 	size, inUse         int64
-	quota               int64 // 0 if unknown, negative if there is none
+	quota               int64 // 0 if unknown, negative if unlimited
 	alarms              []alarm
 }
 
 type alarm struct{ member, kind string }
 
-// hash is a HashKV result. All members without an error have the same revision and compact revision.
+// hash is the result of a HashKV call. The hashes of all members have the same revision and compact revision, except
+// where err is set.
 type hash struct {
 	value               uint32
 	revision, compacted int64
@@ -103,7 +112,8 @@ func (m *member) leads() bool     { return m.reachable() && m.state.isLeader }
 func (m *member) hashed() bool    { return m.hash.err == "" }
 func (m *member) isTroupe() bool  { return m.metrics["troupe_version"] != nil }
 
-// serves reports whether the member is a voter whose linearizable read succeeded.
+// serves reports whether the member is a voter that has a leader, and neither its Status call nor its linearizable read
+// has failed.
 func (m *member) serves() bool {
 	return m.voter() && m.follows() && m.statusError == "" && m.readError == ""
 }
@@ -128,13 +138,14 @@ func names(members []*member) string {
 	return strings.Join(all, ", ")
 }
 
-// group is the members that share a value.
+// group is a set of members that have the same value of some property.
 type group struct {
 	value   string
 	members []*member
 }
 
-// groupBy returns the largest group first. It leaves out members whose value is empty.
+// groupBy groups the members by the result of value, and returns the largest group first. It leaves out the members
+// whose value is empty.
 func groupBy(members []*member, value func(*member) string) (groups []group) {
 	for _, m := range members {
 		v := value(m)

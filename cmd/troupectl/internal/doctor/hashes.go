@@ -24,7 +24,9 @@ const (
 	otherCompaction = "it has compacted to another revision than the others"
 )
 
-// collectHashes keeps the round in which most members were comparable.
+// collectHashes asks all members for their hash at a common revision. Hashes are comparable only if the members have
+// compacted to the same revision, so it tries up to hashRounds times. It keeps the round in which the most hashes were
+// comparable.
 func collectHashes(ctx context.Context, probes []*probe, timeout time.Duration, l limits) {
 	var asked []*probe
 	for _, p := range probes {
@@ -33,7 +35,7 @@ func collectHashes(ctx context.Context, probes []*probe, timeout time.Duration, 
 			p.hash.err = "--hash-timeout is 0"
 		case p.statusError != "":
 			p.hash.err = p.statusError
-		case l.stallOf(p.member) != stall{}: // the hash would wait for the disk
+		case l.stallOf(p.member) != stall{}: // HashKV would wait for the hanging disk
 			p.hash.err = "its disk hangs"
 		default:
 			asked = append(asked, p)
@@ -61,10 +63,13 @@ func collectHashes(ctx context.Context, probes []*probe, timeout time.Duration, 
 	}
 }
 
-// hashAll asks every member for its hash at a revision.
+// hashAll asks every member for its hash at revision.
 //
-// If that is the compacted one, a member that has run the compaction answers with the hash that it took before, which
-// covers older revisions too. A member that has restarted since cannot. Both hash the same for their current revision.
+// Equal data can give different hashes if revision is exactly the compact revision. Suppose that m1 and m2 have both
+// compacted to it, and that m2 has restarted since. m1 returns the hash that it stored during the compaction, which
+// also covers the older revisions. m2 has lost that hash, and computes a new one from the compacted data. So hashAll
+// asks m1 again, this time for the hash at its current revision, which m1 also computes from the compacted data. That
+// hash is used if the current revision equals revision.
 func hashAll(ctx context.Context, probes []*probe, revision int64) []hash {
 	hashes := make([]hash, len(probes))
 	cli.Each(probes, func(i int, p *probe) { hashes[i] = p.hashAt(ctx, revision) })
@@ -82,8 +87,9 @@ func hashAll(ctx context.Context, probes []*probe, revision int64) []hash {
 	return hashes
 }
 
-// commonRevision is the lowest current revision. Every other round it is the median instead, because the revision of a
-// member that is far behind may be compacted on the others.
+// commonRevision returns the revision at which to compare the hashes, which is the lowest current revision of any
+// member. In every other round it returns the median instead, because the revision of a member that is far behind may
+// already be compacted on the other members.
 func commonRevision(ctx context.Context, probes []*probe, round int) int64 {
 	revisions := make([]int64, len(probes))
 	cli.Each(probes, func(i int, p *probe) {
@@ -115,7 +121,8 @@ func (h hash) transient() bool {
 	return h.err == otherCompaction || strings.Contains(h.err, "required revision")
 }
 
-// keepComparable counts the hashes with the most common compact revision, and marks the others as failed.
+// keepComparable finds the most common compact revision among the hashes, and returns how many hashes have it. It marks
+// each hash with another compact revision as failed.
 func keepComparable(hashes []hash) int {
 	counts, most := map[int64]int{}, int64(0)
 	for _, h := range hashes {
@@ -160,8 +167,9 @@ func (j *diagnosis) hashes() {
 	j.undecided(problem, groups)
 }
 
-// revisions finds a member that has lost its latest writes, which the hashes at a common revision do not cover. A
-// status is not atomic, so only members that were idle between the samples count.
+// revisions reports members that have applied the same raft index but have different revisions. That finds a member
+// that has lost its latest writes, which the hashes at a common revision do not cover. A member does not read the
+// fields of its status atomically, so only members that were idle between the two samples are compared.
 func (j *diagnosis) revisions() {
 	idle := groupBy(filter(j.members, (*member).serves), func(m *member) string {
 		if was := m.earlier.state; was.applied != m.state.committed || was.revision != m.state.revision {

@@ -10,7 +10,8 @@ import (
 
 func (m *member) bootstrapsIfEmpty() bool { return m.metrics.number("troupe_founds_if_empty") == 1 }
 
-// readAuthStatus works for any user, because only a member with authentication denies the call.
+// readAuthStatus finds out whether authentication is on. That works for any user, because a member denies the
+// AuthStatus call only if authentication is on.
 func (p *probe) readAuthStatus(ctx context.Context) {
 	if !p.bootstrapsIfEmpty() || !p.serves() {
 		return
@@ -21,7 +22,8 @@ func (p *probe) readAuthStatus(ctx context.Context) {
 	p.hasUsers = r.GetEnabled() || errors.Is(rpctypes.Error(err), rpctypes.ErrPermissionDenied)
 }
 
-// initialMembers names the members that one missing mount would turn from a protected cluster into an open one.
+// initialMembers warns about members that still have --initial-cluster-state=new in a cluster with authentication. If
+// their data volume failed to mount, they would bootstrap an empty cluster that has no authentication.
 func (j *diagnosis) initialMembers() {
 	initialMembers := filter(j.members, (*member).bootstrapsIfEmpty)
 	if len(initialMembers) == 0 || first(j.members, func(m *member) bool { return m.hasUsers }) == nil {

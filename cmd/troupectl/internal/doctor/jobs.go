@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// jobs reports the stuck jobs of actors. etcd and older releases of troupe have no jobs, and so no such metrics.
+// jobs is the check that reports actors' background jobs that make no progress. etcd and older releases of troupe have
+// no such jobs, and so lack the metrics.
 func (j *diagnosis) jobs() {
 	j.check.Status = notApplicable
 	for _, m := range j.scraped() {
@@ -35,8 +36,11 @@ func (m *member) describeStuckJobs(actor, name string, stuck int) string {
 	return fmt.Sprintf("job %q of actor %s makes no progress; it has run for %s", name, actor, age)
 }
 
-// describeOldestJob continues a problem with the actor's oldest job, if that has run for a second. A request to an
-// object store times out before its job counts as stuck, so a store that hangs shows as a failure with such a job.
+// describeOldestJob returns a clause about the actor's oldest job, to be appended to the text of a problem. It returns
+// "" unless that job has run for at least a second.
+//
+// The clause helps to recognize a hanging object store. A request to the object store times out before its job counts
+// as stuck, so the hang shows only as a failed backup together with an old job.
 func (m *member) describeOldestJob(actor string) (text string) {
 	oldest := 1.0
 	for _, series := range m.metrics["troupe_actor_job_age_seconds"].GetMetric() {
@@ -48,7 +52,7 @@ func (m *member) describeOldestJob(actor string) (text string) {
 	return text
 }
 
-// stuckJobAdvice names what the jobs of a kind of actor wait for.
+// stuckJobAdvice returns the advice for a stuck job of an actor. It names what the jobs of that kind of actor wait for.
 func stuckJobAdvice(actor string) string {
 	switch actor {
 	case "backup":

@@ -2,11 +2,12 @@ package doctor
 
 import "time"
 
-// lagFsyncFactor times --max-fsync explains a lag. A few slow fsyncs do not, and have a finding of their own.
+// lagFsyncFactor is used to decide whether a slow disk explains a member's lag. That is the case if most fsyncs take
+// longer than lagFsyncFactor times --max-fsync. A few slow fsyncs do not explain a lag, and have their own finding.
 const lagFsyncFactor = 8
 
-// lagAdvice says where to look first for a member that is behind, or is empty if it is not. Its own commit index tells
-// whether the entries have reached it.
+// lagAdvice returns advice on where to look first if m is behind, and "" if m is not behind. The member's own commit
+// index shows whether the entries have not reached the member, or have only not been applied.
 func (j *diagnosis) lagAdvice(m *member) string {
 	switch {
 	case j.behind(m.state.applied) <= j.limits.lag:
@@ -21,7 +22,7 @@ func (j *diagnosis) lagAdvice(m *member) string {
 	return "The entries have not reached it: check its link to the leader, and then its disk."
 }
 
-// mostFsyncsExceed judges the time between the two samples.
+// mostFsyncsExceed reports whether more than half of the WAL fsyncs between the two samples took longer than limit.
 func (m *member) mostFsyncsExceed(limit time.Duration) bool {
 	const name = "etcd_disk_wal_fsync_duration_seconds"
 	slow, total := slower(m.metrics.first(name), limit)
@@ -29,7 +30,8 @@ func (m *member) mostFsyncsExceed(limit time.Duration) bool {
 	return total > totalBefore && slow > slowBefore && 2*(slow-slowBefore) > total-totalBefore
 }
 
-// behind compares with the commit index of the earlier sample, so writes during the examination do not count.
+// behind returns by how many entries index lags behind the highest commit index of any member. It uses the commit
+// indexes of the earlier sample, so that writes between the two samples do not count as lag.
 func (f facts) behind(index uint64) uint64 {
 	committed := index
 	for _, m := range filter(f.members, (*member).reachable) {

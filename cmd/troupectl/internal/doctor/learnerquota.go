@@ -6,8 +6,9 @@ import (
 	"troupe/proto/bytesize"
 )
 
-// smallLearners returns the learners whose quota is below that of every voter. A full one needs a larger quota, and no
-// compaction of the cluster's history.
+// smallLearners returns the learners whose quota is smaller than every voter's quota, and also the smallest quota of a
+// voter. If such a learner is full, the fix is a larger quota for the learner, and not a compaction of the cluster's
+// history.
 func (j *diagnosis) smallLearners() (learners []*member, votersQuota int64) {
 	members := filter(j.members, func(m *member) bool { return m.reachable() && m.state.quota != 0 })
 	voters := filter(members, func(m *member) bool { return !m.Learner })
@@ -23,10 +24,10 @@ func (j *diagnosis) smallLearners() (learners []*member, votersQuota int64) {
 	return filter(members, func(m *member) bool { return smallerQuota(m.state.quota, votersQuota) }), votersQuota
 }
 
-// smallerQuota compares two quotas, of which a negative one is unlimited.
+// smallerQuota reports whether quota a is smaller than quota b. A negative quota is unlimited.
 func smallerQuota(a, b int64) bool { return a > 0 && (b < 0 || a < b) }
 
-// learnerQuota reports a learner whose database is near or above a quota that the voters do not have.
+// learnerQuota reports a learner whose database is near or above its quota, while the voters have a larger quota.
 func (j *diagnosis) learnerQuota(m *member, votersQuota int64) {
 	j.find(warning, m, fmt.Sprintf("this learner's database has %s, and its quota is only %s",
 		bytesize.Format(m.state.size), bytesize.Format(m.state.quota)),

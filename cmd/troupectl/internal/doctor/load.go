@@ -9,14 +9,16 @@ import (
 )
 
 const (
-	// notedWeightMin is the load from which a member's heaviest client is worth a note: 1 MiB or 53 calls a second.
+	// notedWeightMin is the total load of a member from which doctor adds a note about the member's heaviest client. It
+	// corresponds to 1 MiB or 53 calls a second.
 	notedWeightMin = 1 << 20
-	// waitedMin keeps one delayed call from being a finding: the others must wait for a tenth of the time.
+	// waitedMin is how many seconds per second the other clients must spend waiting before that is a finding. It keeps a
+	// single delayed call from being reported.
 	waitedMin = 0.1
 )
 
-// contention reports a member at which clients wait behind a heavier one. A client that waits only for its own calls is
-// merely busy, and gets a note.
+// contention is the check that reports a member at which clients have to wait behind a heavier client. A client that
+// waits only for its own calls is merely busy, and gets a note instead of a finding.
 func (j *diagnosis) contention() {
 	j.check.Status = notApplicable
 	var busiest *member
@@ -45,7 +47,8 @@ func (j *diagnosis) contention() {
 	}
 }
 
-// longestWait returns whose calls wait longest, the heaviest client aside: one client's, or those of all the others.
+// longestWait returns the longest mean wait per call, and a description of who waits that long. It considers each
+// client except the heaviest, and also all of those clients together.
 func longestWait(r *loadreport.Report) (who string, wait time.Duration) {
 	heaviest := r.Clients[0]
 	consider := func(name string, rates loadreport.Rates) {

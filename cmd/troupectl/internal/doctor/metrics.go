@@ -21,7 +21,7 @@ func parseMetrics(page []byte) (metrics, error) {
 // first returns the only series of a metric, or nil.
 func (m metrics) first(name string) *dto.Metric { return m.find(name, "", "") }
 
-// find returns the first series with a label value, or nil.
+// find returns the first series of the named metric whose label key has the value want, or nil.
 func (m metrics) find(name, key, want string) *dto.Metric {
 	for _, series := range m[name].GetMetric() {
 		if label(series, key) == want {
@@ -57,7 +57,8 @@ func labelValues(members []*member, name, key string) (values []string) {
 	return slices.Compact(values)
 }
 
-// state substitutes for the Status call, which may need a login and therefore a quorum.
+// state derives a member's state from its metrics. It substitutes for the Status call, which may need a login and
+// therefore a quorum.
 func (m metrics) state() *state {
 	s := &state{
 		version:   label(m.first("etcd_server_version"), "server_version"),
@@ -78,7 +79,8 @@ func (m metrics) state() *state {
 	return s
 }
 
-// slower counts the observations of a histogram that are certainly above the limit, and all of them.
+// slower returns how many observations in a histogram are certainly above limit, and how many observations there are in
+// total.
 func slower(series *dto.Metric, limit time.Duration) (slow, total uint64) {
 	h := series.GetHistogram()
 	i := slices.IndexFunc(h.GetBucket(), func(b *dto.Bucket) bool { return b.GetUpperBound() >= limit.Seconds() })

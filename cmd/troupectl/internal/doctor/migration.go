@@ -12,7 +12,8 @@ import (
 	"troupe/proto/etcdversion"
 )
 
-// waysBack is keyed by the cluster version, because etcd does not start below it.
+// waysBack describes how to go back from troupe to etcd. It is keyed by the cluster version, because an etcd that is
+// older than the cluster version does not start.
 var waysBack = map[string]string{
 	"3.5": "swap any member back to etcd 3.5",
 	"3.6": "swap any member back to etcd 3.6; once the last 3.6 member has left, run " +
@@ -20,7 +21,8 @@ var waysBack = map[string]string{
 	"3.7": "swap any member back to etcd 3.7; to 3.5, only a backup from before the move leads back",
 }
 
-// isEtcd is false for a member of 3.7 without metrics, which may be either program.
+// isEtcd reports whether the member is known to run etcd. It is false for a member with API version 3.7 whose metrics
+// could not be read, because that may be either etcd or troupe.
 func (m *member) isEtcd() bool {
 	return m.reachable() && !m.isTroupe() && (m.metrics != nil || m.olderThan("3.7.0"))
 }
@@ -30,7 +32,8 @@ func (m *member) olderThan(version string) bool {
 	return err == nil && v.LessThan(*semver.New(version))
 }
 
-// readMigration reads the cluster version and the top of the v2 store. A page that is not served leaves them empty.
+// readMigration reads the cluster version and the top-level keys of the v2 store. If the member does not serve one of
+// the two pages, the corresponding fields stay empty.
 func (p *probe) readMigration(ctx context.Context) {
 	if !p.reachable() {
 		return
@@ -51,8 +54,8 @@ func (p *probe) readMigration(ctx context.Context) {
 	p.hasV2Keys = p.servesV2 && len(pages.Node.Nodes) > 0
 }
 
-// migration says whether the etcd members can move to troupe, what the next step is, and how to go back. It runs after
-// the checks that it depends on.
+// migration is the check that reports whether the etcd members can move to troupe, what the next step is, and how to go
+// back. It uses the findings of the other checks, so it must run after them.
 func (j *diagnosis) migration() {
 	etcds := filter(j.members, (*member).isEtcd)
 	versions := groupBy(j.members, func(m *member) string { return m.clusterVersion })
@@ -75,7 +78,7 @@ func (j *diagnosis) migration() {
 	}
 }
 
-// blockers reports what must change before a member is swapped.
+// blockers reports what must change before any of the etcd members can be replaced with troupe.
 func (j *diagnosis) blockers(etcds []*member) {
 	for _, g := range groupBy(etcds, func(m *member) string { return m.state.version }) {
 		problem := "etcd " + g.value + " on " + names(g.members)
@@ -101,7 +104,8 @@ func (j *diagnosis) blockers(etcds []*member) {
 	}
 }
 
-// compareRoles finds a learner that etcd members list as a voter, as they do after they have updated its URLs.
+// compareRoles reports a member that some members list as a learner and others as a voter. etcd members wrongly list a
+// learner as a voter after they have updated the learner's URLs.
 func (j *diagnosis) compareRoles() {
 	for _, m := range j.members {
 		roles := groupBy(j.members, func(asked *member) string {

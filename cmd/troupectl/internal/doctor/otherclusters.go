@@ -1,7 +1,7 @@
 package doctor
 
-// otherClusters reports each other cluster that serves beside this one and lists one of its members, as when the
-// machines that a restore has left behind boot again.
+// otherClusters reports each other cluster that has a quorum and lists one of this cluster's members as its own. That
+// happens, for example, if the old machines boot again after the cluster was restored without them.
 func (j *diagnosis) otherClusters() {
 	const metric = "troupe_rival_cluster"
 	for _, id := range labelValues(j.members, metric, "cluster_id") {

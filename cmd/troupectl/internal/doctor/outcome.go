@@ -11,12 +11,15 @@ import (
 	"troupe/proto/backuphealth"
 )
 
-// Reading is what apply has read from one member after a run, and what it expects of that member.
+// Reading is what `troupectl apply` has read from one member after a run, together with what apply expects of that
+// member.
 type Reading struct {
 	Name string
-	// Metrics is the page /metrics, and BackupStatus the one at backuphealth.StatusPath, if the member has that.
+	// Metrics is the member's page /metrics. BackupStatus is its page at backuphealth.StatusPath, if the member has that
+	// page.
 	Metrics, BackupStatus []byte
-	// Lists has the revocation lists that the member must have loaded, in PEM, by their flag.
+	// Lists contains the certificate revocation lists that the member must have loaded, in PEM. The key is the name of the
+	// member's flag for the list.
 	Lists map[string][]byte
 	// BacksUp means that the member's settings have a backup-url.
 	BacksUp bool
@@ -24,16 +27,18 @@ type Reading struct {
 
 // Outcome is the result of CheckOutcome.
 type Outcome struct {
-	// Failures each name a problem and its remedy.
+	// Failures has one text for each problem, which includes the fix.
 	Failures []string
-	// BackupPending means that no member reports a failure of the backup, and none can restore it yet.
+	// BackupPending is true if the continuous backup cannot be restored yet, but no member reports a failure of it.
 	BackupPending bool
-	// BackupPaused means that a restored cluster waits until its predecessor has stopped writing the backup.
+	// BackupPaused is true if the cluster was restored, and waits until the original cluster has stopped writing to the
+	// continuous backup.
 	BackupPaused bool
 }
 
-// CheckOutcome makes the checks that say whether a cluster does its job: no alarm refuses writes, the TLS files
-// are in force, and the backup is being written. What an older release does not report is no failure.
+// CheckOutcome checks that a cluster works as it should after `troupectl apply`. No alarm may block writes, the members
+// must have loaded their TLS files, and the continuous backup must be being written. A check passes if a member runs an
+// older release that lacks the metrics for it.
 func CheckOutcome(readings []Reading) (o Outcome) {
 	j := &diagnosis{}
 	for _, r := range readings {
@@ -46,7 +51,7 @@ func CheckOutcome(readings []Reading) (o Outcome) {
 		m.ID = label(m.metrics.first("etcd_server_id"), "server_id")
 		m.state = m.metrics.state()
 		var status backuphealth.Report
-		_ = json.Unmarshal(r.BackupStatus, &status) // without the page, the finding points to the member's log
+		_ = json.Unmarshal(r.BackupStatus, &status) // without the status page, the finding points to the member's log
 		m.backupReason = status.Reason
 		j.members = append(j.members, m)
 		j.protectionsInForce(m, r)
@@ -88,8 +93,13 @@ func (j *diagnosis) writesRefused() {
 	}
 }
 
-// backupWritten accepts the pause after a restore if one member reports it. Only the members that have kept their name
-// and address can inherit the backup, and until then the others report that it belongs to another cluster.
+// backupWritten checks that the continuous backup is being written. Its results are Outcome.BackupPending and
+// Outcome.BackupPaused.
+//
+// A restored cluster pauses before it takes over the backup of the original cluster. Only the members that have kept
+// their name and address can take over the backup, and only they report the pause. Meanwhile, the other members report
+// that the backup belongs to another cluster. So if any member reports the pause, that failure on the others is not a
+// finding.
 func (j *diagnosis) backupWritten() (pending, paused bool) {
 	paused = slices.ContainsFunc(j.members, func(m *member) bool {
 		return strings.Contains(m.backupReason, backuphealth.PauseReason)

@@ -2,7 +2,8 @@ package doctor
 
 import "fmt"
 
-// overriddenSetting reports a flag of a member that is not in force, because the members share a safer setting.
+// overriddenSetting reports a finding if the member's own value of flag is not in effect, because the members have
+// agreed on a safer setting.
 func (j *diagnosis) overriddenSetting(s severity, m *member, flag string) {
 	series := m.metrics.find("troupe_setting_overridden", "flag", flag)
 	switch others := label(series, "members"); {
@@ -22,7 +23,8 @@ func (j *diagnosis) overriddenSetting(s severity, m *member, flag string) {
 	}
 }
 
-// sharedSettings reports what a member says about the settings that the members share.
+// sharedSettings reports the problems that m has with the settings that all members share: the backup's encryption keys
+// and retention, and the revoked client certificates.
 func (j *diagnosis) sharedSettings(m *member) {
 	for _, flag := range []string{"backup-encrypt-to", "backup-retention", "client-crl-file"} {
 		j.overriddenSetting(warning, m, flag)

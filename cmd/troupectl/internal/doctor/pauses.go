@@ -5,8 +5,8 @@ import (
 	"math"
 )
 
-// pauses reports a member whose whole process has not run for a while. The metric covers the last ten minutes. etcd
-// and older releases of troupe lack it.
+// pauses is the check that reports a member whose whole process has not run for longer than --max-pause. The metric
+// covers the last ten minutes. etcd and older releases of troupe lack that metric.
 func (j *diagnosis) pauses() {
 	j.check.Status = notApplicable
 	for _, m := range j.scraped() {

@@ -21,7 +21,8 @@ const (
 	addAddress = " With the files of init, use cert renew with --add-address."
 )
 
-// rejectionFixes has the rules by which a member itself refuses a peer.
+// rejectionFixes has the advice for each rule by which a member can itself reject a peer's TLS handshake. The keys are
+// values of the metric's label "rule".
 var rejectionFixes = map[string]string{
 	"certificate-required": "Give every member a --peer-cert-file and a --peer-key-file.",
 	"trusted-ca":           "Every member's peer certificate must come from a CA in its --peer-trusted-ca-file.",
@@ -36,7 +37,7 @@ var rejectionFixes = map[string]string{
 	"protocol":             "Give the members a common TLS version and cipher suite.",
 }
 
-// rejections counts the handshakes with peers, in both directions, that have failed by a rule.
+// rejections returns how many TLS handshakes with peers, incoming or outgoing, have failed because of rule.
 func (s sample) rejections(rule string) (count float64) {
 	for _, series := range s.metrics[rejectedConnections].GetMetric() {
 		if label(series, "rule") == rule && strings.HasPrefix(label(series, "port"), "peer") {
@@ -46,8 +47,8 @@ func (s sample) rejections(rule string) (count float64) {
 	return count
 }
 
-// rejectedPeers reports the rules by which a member has refused peers between the samples. On a member that is
-// connected to all its peers, the callers were strangers.
+// rejectedPeers reports each rule by which m has rejected TLS handshakes of peers between the two samples. It reports
+// nothing if m is connected to all its peers, because the rejected callers were then not members.
 func (j *diagnosis) rejectedPeers(m *member) {
 	inactive := func(series *dto.Metric) bool { return value(series) == 0 }
 	if m.earlier.metrics == nil || !slices.ContainsFunc(m.metrics[activePeers].GetMetric(), inactive) {
@@ -61,11 +62,11 @@ func (j *diagnosis) rejectedPeers(m *member) {
 	}
 }
 
-// tryPeerPorts finds the members whose peer port accepts the user's client certificate.
+// tryPeerPorts sets admitsClient for each member whose peer port accepts the user's client certificate.
 func (f facts) tryPeerPorts(ctx context.Context, certFile, keyFile string) {
 	pair, err := tls.LoadX509KeyPair(certFile, keyFile)
 	if err != nil {
-		return // there is none, or connecting has reported it
+		return // there is no client certificate, or the connection attempts have already reported the error
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerProbeTimeout)
 	defer cancel()
@@ -74,8 +75,11 @@ func (f facts) tryPeerPorts(ctx context.Context, certFile, keyFile string) {
 	})
 }
 
-// admits asks a peer port with TLS for its version. If the port does not list the certificate's CA, admits hangs up
-// instead of presenting it, so that a member with separate CAs logs and counts no rejection.
+// admits reports whether the peer port at url accepts the client certificate pair. It requests /version over TLS.
+//
+// If the port does not list the certificate's CA as acceptable, admits closes the connection instead of presenting the
+// certificate. Otherwise a member that correctly uses separate CAs for clients and peers would log and count a
+// rejection.
 func admits(ctx context.Context, url string, pair *tls.Certificate) bool {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(url, "/")+"/version", nil)
 	if err != nil || request.URL.Scheme != "https" {
@@ -108,7 +112,8 @@ func admits(ctx context.Context, url string, pair *tls.Certificate) bool {
 	return response.StatusCode == http.StatusOK
 }
 
-// openPeerPorts makes a note and no finding, because kubeadm sets up every cluster with one CA.
+// openPeerPorts names the members whose peer port accepts the user's client certificate. That is only a note and not a
+// finding, because kubeadm sets up every cluster with a single CA for clients and peers.
 func (j *diagnosis) openPeerPorts() {
 	if open := filter(j.members, func(m *member) bool { return m.admitsClient }); len(open) > 0 {
 		j.note(fmt.Sprintf("this client's certificate also opens the peer port of %s, where no permissions apply; unless "+
@@ -116,7 +121,8 @@ func (j *diagnosis) openPeerPorts() {
 	}
 }
 
-// unusedPeerCA names the members whose settings look as if their peer port were protected.
+// unusedPeerCA reports the members that have a CA for their peers, but whose peer port can still be used without a
+// certificate. Their settings make the port look protected although it is not.
 func (j *diagnosis) unusedPeerCA() {
 	open := filter(j.members, func(m *member) bool { return m.metrics.number("troupe_peer_ca_unused") == 1 })
 	if len(open) > 0 {

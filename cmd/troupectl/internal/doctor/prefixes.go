@@ -6,7 +6,7 @@ const (
 	prefixLimit    = "troupe_store_prefix_quota_limit_bytes"
 	prefixUsed     = "troupe_store_prefix_quota_used_bytes"
 	prefixRefusals = "troupe_store_prefix_quota_refusals_total"
-	// emptyPutBytes is what a member charges for a put beyond its key and value.
+	// emptyPutBytes is what a member counts against a prefix quota for each put, in addition to the key and the value.
 	emptyPutBytes = 32
 )
 
@@ -28,8 +28,9 @@ func (j *diagnosis) prefixQuotas(scraped []*member) {
 	}
 }
 
-// prefixUse says that a prefix refuses writes only if no put fits, or one was refused between the samples. Earlier
-// refusals have no date, so they are a note.
+// prefixUse reports a prefix that is near its quota or full. The prefix counts as full only if not even an empty put
+// fits, or if a put was rejected between the two samples. The time of earlier rejections is unknown, so those are only
+// a note.
 func (j *diagnosis) prefixUse(scraped []*member, prefix string) {
 	of := func(m metrics, name string) float64 { return value(m.find(name, "prefix", prefix)) }
 	level, state, refused := warning, "is near its quota", 0.0

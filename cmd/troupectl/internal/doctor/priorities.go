@@ -4,8 +4,10 @@ import "strconv"
 
 const priorityMetric = "troupe_raft_leader_priority"
 
-// priorities notes the values of --leader-priority if they differ. A leader with a lower one is no finding: it is right
-// while the preferred member is unwell, which other checks report, and for a minute after any transfer.
+// priorities adds a note with the voters' values of --leader-priority if they differ.
+//
+// A leader with a lower priority than another voter is not a finding. That state is correct while the preferred member
+// is unhealthy, which other checks report, and for a minute after any leadership transfer.
 func (j *diagnosis) priorities() {
 	voters := filter(j.members, func(m *member) bool { return m.voter() && m.metrics[priorityMetric] != nil })
 	groups := groupBy(voters, func(m *member) string { return strconv.Itoa(int(m.metrics.number(priorityMetric))) })

@@ -9,7 +9,8 @@ import (
 
 const protectionInfo = "troupe_protection_info"
 
-// protections returns the state of each protection, by its flag. etcd, and troupe before 0.12.0, publish none.
+// protections returns the member's protective settings, such as its revocation lists and its backup, by the name of
+// their flag. etcd, and troupe before 0.12.0, publish none.
 func (m *member) protections() map[string]string {
 	states := map[string]string{}
 	for _, s := range m.metrics[protectionInfo].GetMetric() {
@@ -18,9 +19,11 @@ func (m *member) protections() map[string]string {
 	return states
 }
 
-// protection compares the members. A client chooses its member, and any member can come to write the backup, so the
-// cluster has only the protection of its weakest one. The majority need not be right, as after a revocation that has
-// reached one host, so the remedy names no side.
+// protection reports each protective setting in which the members differ. A client can choose any member, and any
+// member can become the writer of the backup, so the cluster is only as protected as its weakest member.
+//
+// The advice does not state which members are right, because the majority may be wrong. For example, a new revocation
+// may have reached only one host.
 func (j *diagnosis) protection() {
 	members := j.reachableMembers()
 	j.revocations(members)

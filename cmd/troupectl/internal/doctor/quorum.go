@@ -16,18 +16,20 @@ func (f facts) majority() int { return len(filter(f.members, (*member).voter))/2
 // server returns a voter that commands can be sent to, or nil if there is no proof of a quorum.
 func (f facts) server() *member { return first(f.members, (*member).serves) }
 
-// link reports whether any member that has a leader is connected to m, and whether one of them could tell.
+// link reports whether any other member that has a leader is connected to m. known is false if there is no such member
+// whose metrics could be read.
 func (f facts) link(m *member) (connected, known bool) {
 	peers := filter(f.members, func(p *member) bool { return p != m && p.follows() && p.metrics != nil })
 	if troupes := filter(peers, (*member).isTroupe); len(troupes) > 0 {
-		peers = troupes // etcd can report a frozen peer as active
+		peers = troupes // prefer troupe members, because etcd can report a frozen peer as active
 	}
 	return slices.ContainsFunc(peers, func(p *member) bool {
 		return value(p.metrics.find(activePeers, "Remote", m.ID)) > 0
 	}), len(peers) > 0
 }
 
-// listFix is the advice when no endpoint gave the member list. The error names a failure of TLS with its own remedy.
+// listFix returns the advice for the case that no endpoint has returned the member list. It need not cover TLS
+// failures, because their error texts already contain the fix.
 func (f facts) listFix() string {
 	switch {
 	case slices.ContainsFunc(f.members, func(m *member) bool { return m.waiting != "" }):
@@ -96,7 +98,7 @@ func (j *diagnosis) quorum() {
 	}
 	missing := filter(voters, func(m *member) bool {
 		if m.reachable() {
-			failsReads := m.readError != "" && !m.inState("damaged") // which reads nothing, but votes
+			failsReads := m.readError != "" && !m.inState("damaged") // a member with a corrupt database still votes
 			return !m.follows() || failsReads || j.stalled(m)
 		}
 		connected, known := j.link(m)
@@ -122,7 +124,7 @@ func (j *diagnosis) quorum() {
 
 func (j *diagnosis) lag() {
 	for _, m := range j.reachableMembers() {
-		if m.inState("damaged") { // it applies nothing, and has a finding of its own
+		if m.inState("damaged") { // such a member applies nothing, and gets its own finding
 			continue
 		}
 		if behind := j.behind(m.state.applied); behind > j.limits.lag {

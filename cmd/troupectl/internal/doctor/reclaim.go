@@ -11,19 +11,21 @@ import (
 	"troupe/proto/bytesize"
 )
 
-// keepForRevert goes with each advice to compact.
+// keepForRevert is appended to every advice that recommends a compaction.
 const keepForRevert = " If a mistake is still to be reverted, add space instead: a revert needs the history."
 
-// keyspaceTimeout bounds the scan for the share of history. A million keys take about ten seconds.
+// keyspaceTimeout limits the scan that measures how much of a database is history. A million keys take about ten
+// seconds.
 const keyspaceTimeout = time.Minute
 
-// recordBytes is the size of a database's records, and of those among them that a compaction keeps.
+// recordBytes has the size of all records in a database, and the size of the records that a compaction would keep.
 type recordBytes struct {
 	All  int64 `json:"bytes"`
 	Live int64 `json:"live_bytes"`
 }
 
-// measureRecords asks one member, if the advice for a full quota depends on it. It returns zeros if none tells.
+// measureRecords asks one member how much of its database is history. It asks only if the advice for a full quota
+// depends on that. It returns zeros if it does not ask, or gets no response.
 func measureRecords(ctx context.Context, probes []*probe, debug debugPorts, l limits) recordBytes {
 	needed := slices.ContainsFunc(probes, func(p *probe) bool { return p.needsCompaction(l) })
 	i := slices.IndexFunc(probes, func(p *probe) bool { return p.serves() && p.isTroupe() })
@@ -42,7 +44,8 @@ func measureRecords(ctx context.Context, probes []*probe, debug debugPorts, l li
 	return report.Total
 }
 
-// needsCompaction reports whether a database is near its quota, and a defragmentation alone leaves little room.
+// needsCompaction reports whether the member's database is near its quota, and a defragmentation alone would free too
+// little space.
 func (m *member) needsCompaction(l limits) bool {
 	if !m.reachable() {
 		return false
@@ -52,8 +55,11 @@ func (m *member) needsCompaction(l limits) bool {
 	return s.quota >= 0 && (len(s.alarms) > 0 || s.quota > 0 && s.size >= near) && s.inUse >= near/2
 }
 
-// reclaim returns the commands that shrink the members' databases. They discard the history only if that makes space,
-// or else after a backup. There are none while corruption is suspected, because a compaction destroys the evidence.
+// reclaim returns the advice and the commands that shrink the databases of members.
+//
+// The commands include a compaction only if that frees enough space. If it is unknown how much a compaction would free,
+// the commands save a backup first. There are no commands while corruption is suspected, because a compaction would
+// destroy the evidence.
 func (j *diagnosis) reclaim(members []*member) (fix string, commands []string) {
 	server := j.server()
 	if server == nil || j.diverged() || len(j.alarmed("CORRUPT")) > 0 {
@@ -96,8 +102,10 @@ func (j *diagnosis) reclaim(members []*member) (fix string, commands []string) {
 	return fix, commands
 }
 
-// compactEach returns a physical compaction for the server and for each other voter. The first compacts all members,
-// but waits only for one; a member that is defragmented before its deletions are done stays too large.
+// compactEach returns a `compact --physical` command for server, and one for each other voter among members that
+// serves. The first command already compacts all members, but waits only until server has deleted the old revisions.
+// The other commands wait for the other members. A member that is defragmented before it has finished deleting would
+// stay too large.
 func (j *diagnosis) compactEach(server *member, members []*member, revision string) []string {
 	commands := []string{j.command(server, "compact", "--physical", revision)}
 	for _, m := range filter(members, func(m *member) bool { return m != server && m.serves() }) {
@@ -106,8 +114,8 @@ func (j *diagnosis) compactEach(server *member, members []*member, revision stri
 	return commands
 }
 
-// defragments reports whether the member would accept the call. A learner does if it is read-only, as one that
-// returned a hash is.
+// defragments reports whether the member would accept a Defragment call. A learner accepts the call only if it is
+// configured as read-only, which doctor infers from the learner having returned a hash.
 func (m *member) defragments() bool { return m.serves() || m.Learner && m.follows() && m.hashed() }
 
 // staysFull reports whether a database would stay near its quota after a defragmentation alone.
@@ -122,7 +130,8 @@ func (j *diagnosis) liveBytes(m *member) int64 {
 	return int64(float64(m.state.inUse) * float64(j.records.Live) / float64(j.records.All))
 }
 
-// makeSpace is the advice for a database that the current keys fill.
+// makeSpace returns the advice for a database that is filled by current keys and not by history. The argument history
+// is the opening clause, which explains why a compaction does not help.
 func (j *diagnosis) makeSpace(full *member, history string, live int64) (fix string, commands []string) {
 	s := full.state
 	fix = fmt.Sprintf("%s: the current keys take %s of the quota of %s on %s. Either restart "+

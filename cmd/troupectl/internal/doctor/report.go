@@ -10,7 +10,7 @@ import (
 	"troupe/cmd/troupectl/internal/copies"
 )
 
-// severity sorts the worst first.
+// severity is the severity of a finding. In alphabetical order, the worst comes first.
 type severity string
 
 const (
@@ -31,7 +31,7 @@ type report struct {
 	Members  []summary `json:"members"`
 	Checks   []check   `json:"checks"`
 	Findings []finding `json:"findings"`
-	// NoBackup says that all members answered, and none takes backups.
+	// NoBackup is true if all members have responded, and none of them takes backups.
 	NoBackup bool `json:"no_backup,omitempty"`
 }
 
@@ -58,10 +58,11 @@ type finding struct {
 	Problem  string   `json:"problem"`
 	Fix      string   `json:"fix"`
 	Commands []string `json:"commands,omitempty"`
-	// Logs says how far the members of a cluster without a quorum reach. Steps lead up to Commands and Choices.
+	// Logs describes how far the members' logs reach, in a cluster without a quorum. Steps are what the operator does
+	// before Commands and Choices.
 	Logs  string     `json:"logs,omitempty"`
 	Steps []cli.Step `json:"steps,omitempty"`
-	// Choices are the ways to continue without a quorum, the best first. Commands come before them.
+	// Choices are the ways to continue without a quorum, the best first. They are printed after Commands.
 	Choices []copies.Choice `json:"choices,omitempty"`
 }
 

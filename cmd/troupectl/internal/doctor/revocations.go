@@ -10,14 +10,15 @@ import (
 	"troupe/cmd/troupectl/internal/clusterdir"
 )
 
-// revocationList is a list that every member should have loaded. Members that all lack it agree with each other, so
-// only the file can show that.
+// revocationList is a certificate revocation list from --crl-dir, which every member should have loaded. Comparing the
+// members with each other is not enough, because they also agree if all of them lack the list.
 type revocationList struct {
-	// flag is the member's flag for the list.
+	// flag is the name of the server flag through which a member loads the list.
 	flag, path, fingerprint string
 }
 
-// readRevocationLists reads the lists in a member's folder from init. An empty dir has none.
+// readRevocationLists reads the revocation lists in dir, which is a member's folder as `troupectl init` writes it. It
+// returns no lists if dir is "".
 func readRevocationLists(dir string) ([]revocationList, error) {
 	if dir == "" {
 		return nil, nil
@@ -61,7 +62,7 @@ func revokedIn(path string, data []byte) (items []string, _ error) {
 	return items, nil
 }
 
-// revocations names the members that do not report the lists of --crl-dir.
+// revocations reports the members whose loaded revocation lists are not known to equal the lists in --crl-dir.
 func (j *diagnosis) revocations(members []*member) {
 	for _, list := range j.revocationLists {
 		others := filter(members, func(m *member) bool { return m.protections()[list.flag] != list.fingerprint })

@@ -48,9 +48,10 @@ func (j *diagnosis) configuration() {
 		}
 		fix := "Choose one value, and restart the other members with it, one at a time."
 		switch most := groups[0]; {
-		case flag == "quota-backend-bytes": // the most common one may be below the size of the data
+		case flag == "quota-backend-bytes": // the most common quota may be smaller than the data
 			fix = "Restart the members that have a smaller quota with the largest one, one at a time."
-		case flag != "auth-token" && 2*len(most.members) > len(j.members): // a token's options are not published
+		// The advice names no value for --auth-token, because members do not publish that flag's options.
+		case flag != "auth-token" && 2*len(most.members) > len(j.members):
 			others := filter(members, func(m *member) bool {
 				v := m.settings()[flag]
 				return v != "" && v != most.value
@@ -62,8 +63,9 @@ func (j *diagnosis) configuration() {
 	}
 }
 
-// retention reports the members that never compact, although they are told to. In revision mode, a duration counts as
-// its number of nanoseconds, and no database can hold a billion revisions.
+// retention reports the members that are configured to compact automatically, but never do. In revision mode, a
+// retention that is written as a duration is read as its number of nanoseconds. Even "1s" then means a billion
+// revisions, which no database can hold.
 func (j *diagnosis) retention() {
 	idle := filter(j.reachableMembers(), func(m *member) bool {
 		settings := m.settings()
@@ -79,7 +81,7 @@ func (j *diagnosis) retention() {
 	}
 }
 
-// release names the program and its version. Without metrics, only the API version is known.
+// release returns the member's program and its version. Without the member's metrics, only the API version is known.
 func (m *member) release() string {
 	switch {
 	case m.isTroupe():
@@ -90,7 +92,8 @@ func (m *member) release() string {
 	return "API " + m.state.version
 }
 
-// versions accepts one release of troupe beside one release of etcd with the same minor API version.
+// versions is the check that reports members with different versions. It accepts a mix of one release of troupe and one
+// release of etcd, if both have the same minor API version.
 func (j *diagnosis) versions() {
 	members := filter(j.members, (*member).reachable)
 	differ := len(groupBy(members, func(m *member) string { return etcdversion.Short(m.state.version) })) > 1

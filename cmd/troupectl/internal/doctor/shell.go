@@ -13,7 +13,8 @@ func unprintable(s string) bool {
 	return strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) || r == unicode.ReplacementChar })
 }
 
-// printable turns a command that is not printable into a comment. Escaping would change what the shell does with it.
+// printable returns command unchanged if all its characters are printable. Otherwise it returns a shell comment that
+// contains the quoted command. Merely escaping those characters would change what the command does.
 func printable(command string) string {
 	if unprintable(command) {
 		return "# " + strconv.Quote(command)
@@ -21,7 +22,7 @@ func printable(command string) string {
 	return command
 }
 
-// command returns a troupectl command that is addressed to a member.
+// command returns a troupectl command line that connects to the member at, with doctor's own connection flags.
 func (f facts) command(at *member, args ...string) string {
 	words := []string{"troupectl", shellword.Quote("--endpoints=" + at.endpoint)}
 	for _, arg := range slices.Concat(f.flags, args) {

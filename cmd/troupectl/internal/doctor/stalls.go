@@ -5,16 +5,20 @@ import (
 	"time"
 )
 
-// The histograms count only the syncs that have ended. One that hangs shows in the age of its actor's running turn.
+// The members' fsync histograms count only the syncs that have finished, so they do not show a disk that hangs. This
+// file detects a hanging write from the age of the current turn of the actor that writes. A turn is an actor's handling
+// of a message.
 const (
 	turnAge = "troupe_actor_busy_age_seconds"
-	// walStallMin is two default election timeouts. A turn of the WAL is one append with its sync.
+	// walStallMin is how long a turn of the WAL's actor must last to count as a stall. It is twice the default election
+	// timeout. Such a turn is one append together with its sync.
 	walStallMin = 2 * time.Second
-	// databaseStallMin is the default request timeout. A commit may rightly write many pages.
+	// databaseStallMin is how long a turn of the database's actor must last to count as a stall. It is as long as the
+	// default request timeout, because a healthy commit may have to write many pages.
 	databaseStallMin = 7 * time.Second
 )
 
-// stall is a write that has not ended. Its zero value is none.
+// stall describes a disk write that has not finished. The zero value means that there is no such write.
 type stall struct {
 	file, flag string
 	age        time.Duration
@@ -38,10 +42,11 @@ func (l limits) stallOf(m *member) stall {
 	return stall{}
 }
 
-// stalled reports whether the member's disk hangs. That explains its failed reads, its lag and a lost leader.
+// stalled reports whether the member's disk hangs. A hanging disk explains why the member fails reads, lags, or has
+// lost its leader.
 func (j *diagnosis) stalled(m *member) bool { return j.limits.stallOf(m) != stall{} }
 
-// findStall reports whether it has recorded a finding.
+// findStall records a finding if the disk of m hangs, and reports whether it has done so.
 func (j *diagnosis) findStall(m *member) bool {
 	s := j.limits.stallOf(m)
 	if s != (stall{}) {
@@ -51,8 +56,9 @@ func (j *diagnosis) findStall(m *member) bool {
 	return s != stall{}
 }
 
-// quorumDespiteStalls judges a cluster in which no voter has served doctor, if a disk explains that. The voters that do
-// not answer here may still have a quorum.
+// quorumDespiteStalls handles the quorum check if no voter has completed doctor's read and some voter's disk hangs. The
+// voters that doctor cannot reach may still have a quorum, and the check is then skipped. If doctor reaches a majority,
+// the finding blames the disk. In all other cases quorumDespiteStalls records nothing and returns false.
 func (j *diagnosis) quorumDespiteStalls(voters []*member) (diagnosed bool) {
 	stalled := filter(voters, j.stalled)
 	if len(stalled) == 0 {

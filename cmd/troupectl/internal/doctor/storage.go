@@ -8,16 +8,19 @@ import (
 )
 
 const (
-	// recentFsyncsMin is how many fsyncs between the samples are enough to ignore the earlier ones.
+	// recentFsyncsMin is how many fsyncs there must be between the two samples for doctor to check only those, instead of
+	// all fsyncs since the member started.
 	recentFsyncsMin = 20
-	// slowFsyncsMin keeps one or two outliers from being a finding.
+	// slowFsyncsMin is how many fsyncs must be slow for a finding, so that one or two outliers are not reported.
 	slowFsyncsMin = 3
-	// slowFsyncsEverMin replaces it for all fsyncs since the start. The first few compete with creating the member's
-	// files, and say little about the disk.
+	// slowFsyncsEverMin takes the place of slowFsyncsMin if doctor checks all fsyncs since the member started. It is
+	// higher because the first few fsyncs compete with the creation of the member's files, and so reveal little about the
+	// disk.
 	slowFsyncsEverMin = 10
 )
 
-// alarmed returns the IDs that have an alarm, according to the member that has applied most.
+// alarmed returns the IDs of the members for which an alarm of this kind is raised. It uses the alarms reported by the
+// member with the highest applied index.
 func (f facts) alarmed(kind string) (ids []string) {
 	newest := &state{}
 	for _, m := range filter(f.members, (*member).reachable) {
@@ -100,8 +103,9 @@ func (j *diagnosis) quota() {
 	})), fix, commands...)
 }
 
-// slowFsyncs describes a 99th percentile above the limit. It is empty if there is none. early means that
-// there are too few fsyncs to be sure of the problem.
+// slowFsyncs checks the 99th percentile of the member's WAL fsyncs. problem describes the slow fsyncs if that
+// percentile is above limit, and is empty otherwise. measured is false if there was no fsync at all. early is true if
+// there were too few slow fsyncs to be sure of the problem.
 func (m *member) slowFsyncs(limit time.Duration) (problem string, measured, early bool) {
 	const name = "etcd_disk_wal_fsync_duration_seconds"
 	slow, total := slower(m.metrics.first(name), limit)
@@ -143,8 +147,12 @@ func (j *diagnosis) disk() {
 	}
 }
 
-// freeDisk is the advice for a full disk. Deleting and compacting costs keys and history, and helps only a member that
-// receives the deletion and whose backlog is small. While a quorum has space, that backlog keeps growing.
+// freeDisk returns the advice for a member whose disk is full.
+//
+// Deleting keys and compacting is the last resort, because it costs keys and history. It also helps only if the member
+// can still receive the deletion, and has only a small backlog of unapplied entries. While a majority of the voters has
+// free space, the cluster goes on writing and that backlog keeps growing. So the advice for that case is to replace the
+// member.
 func (j *diagnosis) freeDisk(m *member) (fix string, commands []string) {
 	fix = "Free space on the volumes of --data-dir and --wal-dir. Writes then resume by themselves."
 	server := j.server()
@@ -192,7 +200,7 @@ func (j *diagnosis) backups() {
 			"Check the space and permissions of its --backup-dir; its log has the reason. Take a backup now:",
 			j.saveBackup(m))
 	}
-	// This is no finding, because a job outside the cluster may take snapshots.
+	// Having no backup is only a note and not a finding, because a job outside the cluster may take snapshots.
 	if j.check.Status == notApplicable && len(j.check.Skipped) == 0 {
 		j.report.NoBackup = true
 		j.note("no member has --backup-url or --backup-dir: set one, unless something else saves snapshots")

@@ -19,18 +19,21 @@ const (
 	backupEnd     = "troupe_archive_end_revision"
 	walLastTerm   = "troupe_wal_last_term"
 
-	// copiesDir is where the advice has the operator gather the data directories. No member publishes its own path.
+	// copiesDir is the directory in which the advice tells the operator to gather the members' data directories. The
+	// printed commands cannot use the real paths, because no member publishes the path of its data directory.
 	copiesDir     = "copies"
 	compareCopies = "troupectl data verify " + copiesDir + "/* --rank"
 )
 
-// plainName matches the names that can stand in a path and in --initial-cluster.
+// plainName matches the member names that are safe to use in a path and in --initial-cluster.
 var plainName = regexp.MustCompile(`^\w[\w.-]*$`)
 
-// showsLog is false for etcd, for troupe before 0.7, and for a member that has not started raft.
+// showsLog reports whether the member's metrics show where its raft log ends. That is not the case for etcd, for troupe
+// before 0.7, and for a member that has not started raft.
 func (m *member) showsLog() bool { return m.reachable() && m.metrics[walLastIndex] != nil }
 
-// logLoss is what the member has ever found its log to lack. Only its files show whether it has caught up since.
+// logLoss returns the kind of loss if the member has ever recorded that its log lost entries. The metrics do not show
+// whether the member has caught up since then. Only its files show that.
 func (m *member) logLoss() walmatch.LogLoss {
 	for _, kind := range []proto.FindingKind{proto.BehindBackup, proto.RolledBack, proto.WALDamaged} {
 		if value(m.ownMetrics().find(lastFindingMetric, "kind", string(kind))) > 0 {
@@ -42,8 +45,9 @@ func (m *member) logLoss() walmatch.LogLoss {
 
 func (m *member) shortened() bool { return m.logLoss().Kind != "" }
 
-// costOfStarting completes the advice to start voters. One that has lost entries can elect a leader that lacks them,
-// and doctor does not see the findings of one that is down.
+// costOfStarting returns the end of the sentence that advises the operator to start the missing voters. It warns that
+// acknowledged writes may be lost, because a voter that has lost entries can elect a leader that lacks them. There is a
+// warning even if no such voter is known, because doctor cannot read the recorded faults of a member that is down.
 func (f facts) costOfStarting() string {
 	if shortened := filter(f.members, func(m *member) bool { return m.voter() && m.shortened() }); len(shortened) > 0 {
 		return ". A quorum that needs " + names(shortened) + ", whose log has lost entries before, may lose " +
@@ -52,8 +56,8 @@ func (f facts) costOfStarting() string {
 	return "; nothing is lost then, unless one is on an older copy of its disk."
 }
 
-// noQuorum reports a cluster without a quorum. If waiting may not help, it ranks the members' logs and lists the ways
-// to continue.
+// noQuorum reports a cluster without a quorum. If waiting for the missing voters may not help, the finding also ranks
+// the members' logs and lists the ways to continue.
 func (j *diagnosis) noQuorum(problem string) {
 	start := "Start or reconnect the missing voters" + j.costOfStarting()
 	lost := func(m *member) bool { return m.voter() && (!m.reachable() || m.damaged() || m.shortened()) }
@@ -85,7 +89,8 @@ func (j *diagnosis) noQuorum(problem string) {
 	j.report.Findings = append(j.report.Findings, f)
 }
 
-// recoverySteps lead up to a choice. The commands belong to the last step.
+// recoverySteps returns the steps that the operator takes before carrying out one of the choices. The returned commands
+// belong to the last step.
 func (f facts) recoverySteps(choices []copies.Choice) (steps []cli.Step, commands []string) {
 	steps = []cli.Step{
 		{Text: "Stop all members. They must never run on their old data again."},
@@ -96,7 +101,8 @@ func (f facts) recoverySteps(choices []copies.Choice) (steps []cli.Step, command
 		take := "Take the first choice. If it is refused, `" + compareCopies + "` has the others."
 		return append(steps, cli.Step{Text: take}), nil
 	}
-	// The database of a stopped member, or one that a damaged member has received, may save more.
+	// No choice is known to be lossless, so refer to `data verify`. It can find a better choice, because it also sees the
+	// database of a stopped member, and a snapshot that a member with corrupt files has received.
 	rank := compareCopies
 	if f.backup() != nil {
 		steps = append(steps, cli.Step{Text: "Set BACKUP_URL to the members' --backup-url."})
@@ -105,8 +111,11 @@ func (f facts) recoverySteps(choices []copies.Choice) (steps []cli.Step, command
 	return append(steps, cli.Step{Text: "Run this, and take its first choice. It sees more than doctor."}), []string{rank}
 }
 
-// backup describes the continuous backup, if a member has one. Members publish only its revision. An entry makes at
-// most one revision, so the backup has at least as many entries more than a database as it has revisions more.
+// backup describes the continuous backup, or returns nil if no member has one.
+//
+// Members publish the backup's last revision, but not its last index, so backup derives a lower bound for the index. An
+// entry creates at most one revision. If the backup is 10 revisions ahead of a member's database, it is therefore at
+// least 10 entries ahead of that member's applied index.
 func (f facts) backup() *copies.Backup {
 	backingUp := filter(f.members, func(m *member) bool { return m.metrics[backupEnd] != nil })
 	if len(backingUp) == 0 {
@@ -122,7 +131,8 @@ func (f facts) backup() *copies.Backup {
 	return b
 }
 
-// copies describes the files of the members that run raft, or says what prevents that.
+// copies describes the databases and WALs of the reachable members, from their metrics. If that is not possible, it
+// returns the reason in blocker.
 func (f facts) copies() (set *copies.Set, blocker string) {
 	running := filter(f.members, (*member).reachable)
 	switch silent := filter(running, func(m *member) bool { return !m.showsLog() }); {
@@ -145,7 +155,8 @@ func (f facts) copies() (set *copies.Set, blocker string) {
 			set.Unseen = append(set.Unseen, m.Name)
 		}
 	}
-	// The database's own WAL brings it up to its commit index.
+	// A database's own WAL brings it up to its commit index, so another member's WAL only has to begin at or before the
+	// next index.
 	set.Joins = func(database, wal *copies.Copy) bool { return database == wal || first[wal] <= database.Commit+1 }
 	return set, ""
 }
@@ -156,7 +167,7 @@ func (f facts) copyOf(m *member) *copies.Copy {
 	c := &copies.Copy{Label: m.Name, Name: name, PeerURLs: m.PeerURLs, WAL: dir + "/member/wal"}
 	c.End = walmatch.Position{Term: proto.Term(m.metrics.number(walLastTerm)),
 		Index: proto.Index(m.metrics.number(walLastIndex))}
-	c.Commit = min(proto.Index(m.state.committed), c.End.Index) // raft may be ahead of its disk
+	c.Commit = min(proto.Index(m.state.committed), c.End.Index) // the committed entries may not all be in the WAL yet
 	c.LogLoss = m.logLoss()
 	if m.damaged() {
 		c.Salvage = "troupectl data salvage " + dir + " --output-dir " + name + ".salvaged"
@@ -167,7 +178,8 @@ func (f facts) copyOf(m *member) *copies.Copy {
 	return c
 }
 
-// copyName is the member's name, or its ID if the name is not fit for a command.
+// copyName returns the name to use for m in printed commands and paths. That is the member's name, or its ID if the
+// name has special characters or is not unique.
 func (f facts) copyName(m *member) string {
 	twin := func(other *member) bool { return other != m && other.Name == m.Name }
 	if !plainName.MatchString(m.Name) || slices.ContainsFunc(f.members, twin) {

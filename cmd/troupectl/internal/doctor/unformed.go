@@ -11,8 +11,9 @@ import (
 	"troupe/cmd/troupectl/internal/memberlist"
 )
 
-// A member answers no gRPC call before its first quorum, so there is no member list. But its metrics show that it has
-// never had a leader, and its /debug/cluster has its own list, with the result of calling each peer.
+// This file diagnoses a cluster that has never had a quorum. A member responds to no gRPC call before its first quorum,
+// so doctor gets no member list. But the member's metrics show that it has never had a leader. Its page /debug/cluster
+// also has the member's own list of peers, with the result of calling each peer.
 
 // peerView is the part of /debug/cluster that doctor reads.
 type peerView struct {
@@ -55,8 +56,9 @@ func (v peerView) initialCluster() string {
 	return strings.Join(entries, ",")
 }
 
-// readPeerView makes a member that has never had a leader call its peers. Between the samples, that also makes the
-// count of rejected handshakes grow, however rarely the member would try by itself.
+// readPeerView reads /debug/cluster from a member that has never had a leader. Serving that page makes the member call
+// its peers. doctor does this between the two samples, so that the count of rejected TLS handshakes grows in that time,
+// however rarely the member would call its peers by itself.
 func (p *probe) readPeerView(ctx context.Context, debug debugPorts) {
 	if !p.neverLed() {
 		return
@@ -69,8 +71,9 @@ func (p *probe) readPeerView(ctx context.Context, debug debugPorts) {
 	}
 }
 
-// findAmongEndpoints recognizes a member that has never joined because it was started with another list or token. Its
-// peer port would tell that only to a peer.
+// findAmongEndpoints recognizes a listed member that has never joined because it was started with another
+// --initial-cluster or token, and so has another cluster ID. It looks among --endpoints for a process with the member's
+// peer URLs, and sets p.otherCluster. The member's peer port would reveal the cluster ID only to a peer.
 func (p *probe) findAmongEndpoints(ctx context.Context) {
 	if len(p.Endpoints) > 0 || p.peerPort == "" || p.otherCluster != "" {
 		return
@@ -89,20 +92,23 @@ func (m *member) neverLed() bool {
 	return m.showsLog() && !m.follows() && m.metrics.number(walLastTerm) == 1 && !m.damaged() && !m.shortened()
 }
 
-// unformed reports whether nothing shows that the cluster has ever worked. A member that waits may have damaged data.
+// unformed reports whether the cluster appears never to have had a leader. It is false if any member is waiting to
+// start, because that member may have corrupt data from a cluster that has worked before.
 func (f facts) unformed() bool {
 	mayHaveWorked := func(m *member) bool { return m.reachable() && !m.neverLed() || m.waiting != "" }
 	return f.listError != "" && slices.ContainsFunc(f.members, (*member).neverLed) &&
 		!slices.ContainsFunc(f.members, mayHaveWorked)
 }
 
-// formOrStop covers two cases, because a member that has lost its disk looks like a new one.
+// formOrStop is the advice for a cluster that has never had a leader. It covers both a new cluster and a cluster that
+// has lost its data, because a member that has lost its disk looks like a new member.
 const formOrStop = "A new cluster, or one from a backup, forms once a majority of the members reach each other, so " +
 	"resolve the other findings. But if these members had data before, stop them, and start no other without its data: " +
 	"a majority of them would form an empty cluster. Check their --data-dir and its mount, and run doctor again with " +
 	"all members in --endpoints."
 
-// runUnformed takes the place of the current check in a cluster that has never formed.
+// runUnformed runs the current check for a cluster that has never had a leader. Depending on the check, it runs a
+// special version, calls usual, which is the regular check, or skips the check.
 func (j *diagnosis) runUnformed(usual func()) {
 	switch j.check.Name {
 	case "members":
@@ -130,8 +136,9 @@ const (
 		"from a backup, restore it again with those values."
 )
 
-// differingInitialMembers compares the member IDs that each member knows, which derive from the peer URLs and the
-// token.
+// differingInitialMembers reports members that were started with a different --initial-cluster or
+// --initial-cluster-token. It compares the member IDs in each member's metrics, because those IDs are derived from the
+// peer URLs and the token.
 func (j *diagnosis) differingInitialMembers() {
 	running := filter(j.members, (*member).reachable)
 	clusters := groupBy(running, func(m *member) string {
@@ -155,7 +162,7 @@ func (j *diagnosis) differingInitialMembers() {
 	}
 }
 
-// callFailure explains the errors of a call to a peer that contain one of its texts.
+// callFailure describes one way in which a call to a peer can fail. It applies to an error that contains one of texts.
 type callFailure struct {
 	texts        []string
 	problem, fix string
