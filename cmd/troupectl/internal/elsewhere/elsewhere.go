@@ -1,4 +1,5 @@
-// Package elsewhere answers the commands of etcdctl and etcdutl that troupectl lacks with the command to use instead.
+// Package elsewhere handles the commands of etcdctl and etcdutl that troupectl lacks. Each of them fails with an error
+// that names the command to use instead.
 package elsewhere
 
 import (
@@ -9,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Use recommends a command of etcdctl or etcdutl, and says where to get it.
+// Use returns the advice to run a command of etcdctl or etcdutl, including where to get that program.
 func Use(command string) string {
 	program, _, _ := strings.Cut(command, " ")
 	return fmt.Sprintf("use %q\n  %s is part of etcd and works with troupe. troupe's container image has it, the .deb "+
@@ -30,7 +31,7 @@ func Commands() []*cobra.Command {
 func Command(name, advice string) *cobra.Command {
 	return &cobra.Command{
 		Use: name, Long: advice, Hidden: true, DisableFlagParsing: true,
-		PersistentPreRun: func(*cobra.Command, []string) {}, // the global flags are not parsed, and not needed
+		PersistentPreRun: func(*cobra.Command, []string) {}, // skip the root's hook, because global flags are not parsed
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return errors.New(`there is no "` + cmd.CommandPath() + "\"\n  " + advice)
 		},
