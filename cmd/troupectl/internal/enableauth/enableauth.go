@@ -56,15 +56,17 @@ func ensure(ctx context.Context, c *clientv3.Client, password string) (changed b
 	if err = enable(ctx, c, password); err == nil {
 		return true, nil
 	}
-	// Another run may have finished first, so that the remaining steps were denied.
+	// A concurrent enable-auth may have turned authentication on first, so that the remaining steps of this run were
+	// denied.
 	if status, statusErr := c.AuthStatus(ctx); statusErr == nil && status.Enabled {
 		return false, nil
 	}
 	return false, err
 }
 
-// enable continues after any step at which an earlier run has ended. It replaces a password that somebody else has set
-// while everybody was allowed to.
+// enable creates the user and the role root, and turns authentication on. Each step tolerates that an earlier,
+// interrupted run has already done it. If the user root exists, enable replaces its password, because anybody could
+// have set that password while authentication was off.
 func enable(ctx context.Context, c *clientv3.Client, password string) error {
 	user, err := c.UserGet(ctx, root)
 	switch {
