@@ -40,7 +40,8 @@ type survey struct {
 	revision int64
 }
 
-// endpoints needs no quorum.
+// endpoints returns the addresses to ask. Those are --endpoints or, with --cluster, all client URLs in the member list.
+// Reading the member list here needs no quorum.
 func (s *survey) endpoints(ctx context.Context) ([]string, error) {
 	if !s.cluster {
 		return s.env.Endpoints(), nil
@@ -62,7 +63,7 @@ func (s *survey) endpoints(ctx context.Context) ([]string, error) {
 	return urls, nil
 }
 
-// endpointResponse is what one endpoint has said. It is also its JSON.
+// endpointResponse is the response of one endpoint. The same value is encoded for the JSON output.
 type endpointResponse interface {
 	row() []string
 	fields(cli.Fields)
@@ -70,7 +71,8 @@ type endpointResponse interface {
 
 type question func(ctx context.Context, c pb.MaintenanceClient, endpoint string) (endpointResponse, error)
 
-// report asks all endpoints at once, prints the answers in the endpoints' order, and fails if one is missing.
+// report calls ask for all endpoints concurrently, and prints the responses in the order of the endpoints. It returns
+// an error if any endpoint has failed.
 func (s *survey) report(ctx context.Context, columns []string, ask question) error {
 	endpoints, err := s.endpoints(ctx)
 	if err != nil {
@@ -109,7 +111,8 @@ func (s *survey) askOne(ctx context.Context, endpoint string, ask question) (end
 
 const redialDelay = 200 * time.Millisecond
 
-// connect tries for --command-timeout, because scripts use these commands to wait for a member that is starting.
+// connect connects to one endpoint. It retries an unreachable endpoint until --command-timeout has passed, because
+// scripts use the endpoint commands to wait for a member that is starting.
 func (s *survey) connect(ctx context.Context, endpoint string) (*clientv3.Client, error) {
 	limited, cancel := s.env.Timeout(ctx)
 	defer cancel()

@@ -57,7 +57,8 @@ func (s *survey) health(ctx context.Context, _ []string) error {
 	return err
 }
 
-// check makes a linearizable read, and lists the alarms. A user who may not read the key can still check.
+// check makes a linearizable read at endpoint, and then checks that no alarm is raised. A denied read counts as
+// success, so the check also works for a user who may not read the key "health".
 func (s *survey) check(ctx context.Context, endpoint string) (took string, _ error) {
 	client, err := s.connect(ctx, endpoint)
 	if err != nil {
