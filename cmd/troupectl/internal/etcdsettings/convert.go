@@ -20,7 +20,8 @@ const (
 	PeerSection   = clusterdir.PeerSection
 )
 
-// tlsFlag says where a flag stands in a file. If the flag names a file, copy is the name that the member's copy gets.
+// tlsFlag maps a TLS flag to its section and key in a configuration file. If the flag's value is a path, copy is the
+// file name under which the troupe member gets a copy of that file.
 type tlsFlag struct{ flag, section, key, copy string }
 
 var tlsFlags = []tlsFlag{
@@ -55,24 +56,27 @@ func placeOf(flag string) (section, key string, isTLS bool) {
 	return "", "", false
 }
 
-// Converted is what a member of troupe needs in order to behave as its etcd does.
+// Converted is what a troupe member needs in order to behave like the etcd that it replaces.
 type Converted struct {
-	// Settings name the copies of etcd's files in /etc/troupe.
+	// Settings are the keys of troupe.yaml. A setting that names one of etcd's files refers to the copy of that file in
+	// /etc/troupe.
 	Settings clusterdir.Settings
-	// Files has the path of each of those files on the host, by the name of its copy.
+	// Files maps the name of each copy in /etc/troupe to the path of the original file on the host.
 	Files map[string]string
 	// DataDir is where etcd has its data.
 	DataDir string
 }
 
 var (
-	// unneeded matches the settings that the directory writes itself, that count only at a first start, or that belong
-	// to etcd's v2 proxy or to the logger of etcd 3.4.
+	// unneeded matches the etcd settings that are not carried over. They are of three kinds: settings that package
+	// clusterdir writes itself, settings that matter only at a first start, and settings of etcd's v2 proxy or of etcd
+	// 3.4's logger.
 	unneeded = regexp.MustCompile(`^(name|data-dir|config-file|initial-advertise-peer-urls|` +
 		`initial-cluster(-token|-state)?|discovery(-.*)?|proxy(-.*)?|v2-deprecation|logger)$`)
-	// logStream matches the values of log-outputs that are no files.
+	// logStream matches the values of log-outputs that name only streams or the journal, and no file.
 	logStream = regexp.MustCompile(`^((default|stderr|stdout|systemd/journal)(,|$))+$`)
-	// unixSocket matches a list of URLs that has a socket. troupe's unit may create one only in its private directory.
+	// unixSocket matches a list of URLs that includes a Unix socket. troupe's systemd unit may create a socket only in its
+	// private directory, where clients cannot reach it.
 	unixSocket = regexp.MustCompile(`(^|,)\s*unixs?:`)
 	jwtKey     = regexp.MustCompile(`,(pub|priv)-key=([^,]*)`)
 )
@@ -82,7 +86,8 @@ const (
 	noV2   = "troupe has no v2 API. Move its clients to v3, delete the v2 keys, and restart etcd without that setting"
 )
 
-// refused has the settings that rule out the move if they are on, each with its remedy.
+// refused lists the etcd settings that prevent an automatic move to troupe if they are turned on. The values explain
+// what the operator can do.
 var refused = map[string]string{
 	"wal-dir":                  "apply moves a member's data with one rename. " + byHand,
 	"auto-tls":                 "its certificates lie in the data directory. " + byHand,
@@ -92,15 +97,17 @@ var refused = map[string]string{
 	"force-new-cluster":        "restart etcd without that setting",
 }
 
-// replaceable has the settings that troupe lacks, and that the operator can drop or replace with --set.
+// replaceable lists the etcd settings that troupe lacks, but that the operator can drop or replace. The values are the
+// --set flags that do so.
 var replaceable = map[string]string{
 	"debug":              "--set debug= --set log-level=debug",
 	"log-package-levels": "--set log-package-levels=",
 	"log-output":         "--set log-output=",
 }
 
-// Convert returns troupe's settings. Relative paths begin at workDir, which is etcd's working directory. An override
-// takes the place of etcd's value, and drops that if it is null.
+// Convert translates etcd's settings into troupe's. Relative paths are resolved against workDir, which is etcd's
+// working directory. An entry in overrides replaces etcd's value of that setting, and an entry with the value null
+// drops the setting.
 func (v Values) Convert(workDir string, overrides clusterdir.Settings) (Converted, error) {
 	absolute := func(file string) string {
 		if path.IsAbs(file) {
@@ -149,7 +156,7 @@ func (v Values) Convert(workDir string, overrides clusterdir.Settings) (Converte
 	}
 	for name, section := range sections {
 		if len(section) > 0 {
-			c.Settings[name], _ = json.Marshal(section) // its values are JSON already
+			c.Settings[name], _ = json.Marshal(section) // cannot fail, because the values are valid JSON
 		}
 	}
 	for name, value := range overrides {

@@ -16,23 +16,25 @@ import (
 	"troupe/cmd/internal/configfile"
 )
 
-// Kind is what the etcd program says about the name of a flag. Only the program can tell, because each release has
-// other flags, and its help omits some.
+// Kind tells whether a flag of etcd is a boolean or takes a value. It has to be found out from the installed etcd
+// program, because each release has different flags, and etcd's help omits some of them.
 type Kind string
 
-// A name that the program does not know has the empty Kind.
+// The kinds of flags. A name that is not a flag of the etcd program has the empty Kind.
 const (
 	Boolean Kind = "boolean"
 	Valued  Kind = "valued"
 )
 
-// Process is how an etcd was started.
+// Process describes how an etcd process was started.
 type Process struct {
-	// Arguments lack the program's name. Environment has entries of the form NAME=VALUE.
+	// Arguments are the command-line arguments, without the program's name. Environment has entries of the form
+	// NAME=VALUE.
 	Arguments, Environment []string
 }
 
-// Values are settings as JSON, by the name of their flag. That includes the keys of a file's TLS sections.
+// Values maps flag names to their values in JSON. The keys in a configuration file's TLS sections also appear under the
+// names of their flags.
 type Values map[string]json.RawMessage
 
 var (
@@ -40,7 +42,8 @@ var (
 	number   = regexp.MustCompile(`^(0|-?[1-9]\d{0,17})$`)
 )
 
-// variables returns the environment's values by the name of the flag for which etcd would read them.
+// variables returns the values of the process's ETCD_* environment variables. Each is keyed by the name of the flag
+// that the variable would set.
 func (p Process) variables() map[string]string {
 	values := map[string]string{}
 	for _, entry := range p.Environment {
@@ -53,7 +56,7 @@ func (p Process) variables() map[string]string {
 	return values
 }
 
-// Names returns everything in the process that may be the name of a flag.
+// Names returns all names in the process's arguments and environment that may be flags of etcd.
 func (p Process) Names() []string {
 	names := slices.Collect(maps.Keys(p.variables()))
 	for _, argument := range p.Arguments {
@@ -69,8 +72,8 @@ func validNames(names []string) []string {
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return !flagName.MatchString(name) })
 }
 
-// Values returns the settings of the flags and variables. It omits variables that etcd does not read, such as a backup
-// script's ETCD_BACKUP_INTERVAL, to which troupe might give a meaning.
+// Values returns the settings that etcd takes from its flags and environment variables. It omits the variables that
+// etcd does not read, because troupe might give them a meaning. An example is a backup script's ETCD_BACKUP_INTERVAL.
 func (p Process) Values(kinds map[string]Kind) (Values, error) {
 	texts := p.variables()
 	maps.DeleteFunc(texts, func(name, _ string) bool { return kinds[name] == "" })
@@ -103,7 +106,8 @@ func (p Process) Values(kinds map[string]Kind) (Values, error) {
 	return values, nil
 }
 
-// textFlag matches the flags that take any text, so that a value of digits must stay a string.
+// textFlag matches the flags whose value is free text. Their value must stay a JSON string even if it consists only of
+// digits.
 var textFlag = regexp.MustCompile(`(^|-)(name|dir|file|cn|hostname|id)$`)
 
 func quote(text string) json.RawMessage {
@@ -114,7 +118,8 @@ func quote(text string) json.RawMessage {
 	return json.RawMessage(strings.TrimSpace(quoted.String()))
 }
 
-// Text returns a string's value, or the items of a list with commas between them, or any other value as it is written.
+// Text returns the named setting as text. A string is returned without quotes, and a list of strings is joined with
+// commas. Any other value is returned as its JSON.
 func (v Values) Text(name string) string {
 	var text string
 	var list []string
@@ -126,13 +131,13 @@ func (v Values) Text(name string) string {
 	return string(v[name])
 }
 
-// File is etcd's --config-file, beside which etcd reads no flag and no variable.
+// File is etcd's --config-file. If etcd has such a file, it ignores all other flags and environment variables.
 type File struct {
 	path string
 	keys Values
 }
 
-// ParseFile reads a file by etcd's rules.
+// ParseFile parses the text of a configuration file in the same way as etcd does.
 func ParseFile(path string, text []byte) (File, error) {
 	parsed, err := configfile.Parse(path, text)
 	if err != nil {
@@ -146,11 +151,11 @@ func ParseFile(path string, text []byte) (File, error) {
 // Names returns the file's keys that may be the name of a flag.
 func (f File) Names() []string { return validNames(slices.Collect(maps.Keys(f.keys))) }
 
-// fileOnly are the keys that etcd reads in its file, although it has no flag of that name.
+// fileOnly are the keys that etcd reads from its configuration file, although it has no flag of that name.
 var fileOnly = []string{"socket-options", "experimental-snapshot-catch-up-entries"}
 
 // Values returns the settings that etcd takes from the file. It omits the keys that etcd ignores, because troupe would
-// apply some of them, and returns a warning for each that would otherwise have been carried over.
+// apply some of them. It returns a warning for each omitted key that would otherwise have been carried over.
 func (f File) Values(kinds map[string]Kind) (_ Values, warnings []string, _ error) {
 	values := Values{}
 	ignore := func(key string, value json.RawMessage) {
