@@ -16,24 +16,27 @@ import (
 )
 
 const (
-	// exitSignaled is etcdctl's status for a command that a signal has ended.
+	// exitSignaled is the exit status for a command that was killed by a signal. etcdctl uses the same status.
 	exitSignaled = 255
-	// orphanGrace is the time for the children of an interrupted command to follow it.
+	// orphanGrace is how long the children of an interrupted command may take to exit after the command itself. The guard
+	// then kills them.
 	orphanGrace = 5 * time.Second
 	// pollInterval is the pause between two searches for processes that should have ended.
 	pollInterval = 20 * time.Millisecond
 )
 
-// sharedClock reads a clock that is the same in all processes, and that nobody sets.
+// sharedClock reads the system's monotonic clock, which is the same in all processes and cannot be set.
 func sharedClock() time.Duration {
 	var now unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) // this clock always exists
 	return time.Duration(now.Nano())
 }
 
-// Main is the guard's program. It returns the exit status.
+// Main is the main function of the guard process, which runs and supervises command. It returns the guard's exit
+// status.
 func Main(command []string) int {
-	// A terminal sends these to the whole process group, and the guard must be the last to go.
+	// Catch the termination signals. A terminal sends them to the whole process group, and the guard must outlive the
+	// command and its children.
 	signals := make(chan os.Signal, 1)
 	Notify(signals)
 	orders := make(chan order)
@@ -51,7 +54,8 @@ func Main(command []string) int {
 		w.collect()
 		return 1
 	}
-	// Ctrl-Z must not stop the guard. Any earlier, the command would inherit this.
+	// Ctrl-Z must not stop the guard. The signals are ignored only after the command has started, because the command
+	// would otherwise inherit that setting.
 	signal.Ignore(syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
 	return supervise(cmd.Process.Pid, w, first.Deadline, orders, signals)
 }
@@ -68,7 +72,11 @@ func readOrders(orders chan<- order) {
 	}
 }
 
-// supervise leaves the children of a command that ends by itself alone: it may have started a service on purpose.
+// supervise waits for the command with the process ID pid, and returns the guard's exit status. Meanwhile it passes
+// signals on to the command, and kills the command and its children at the deadline.
+//
+// If the command exits by itself, supervise leaves its children running, because the command may have started a service
+// on purpose.
 func supervise(pid int, w *signalProbe, deadline time.Duration, orders <-chan order, signals <-chan os.Signal) int {
 	exited := make(chan syscall.WaitStatus, 1)
 	gone := make(chan struct{})
@@ -79,7 +87,7 @@ func supervise(pid int, w *signalProbe, deadline time.Duration, orders <-chan or
 	var orphansLate <-chan time.Time
 	for {
 		select {
-		case next := <-orders: // a closed pipe gives a deadline in the past
+		case next := <-orders: // a closed pipe yields the zero order, whose deadline is in the past
 			deadline = next.Deadline
 			if deadline <= sharedClock() {
 				kill(pid, gone)
@@ -91,7 +99,7 @@ func supervise(pid int, w *signalProbe, deadline time.Duration, orders <-chan or
 		case received := <-signals:
 			relay.guardGot(received, deadline)
 		case result := <-exited:
-			w.dismiss() // or gone would wait for it
+			w.dismiss() // gone is not closed while the signal probe still runs
 			if result.Exited() {
 				status = result.ExitStatus()
 			}
@@ -116,7 +124,8 @@ func supervise(pid int, w *signalProbe, deadline time.Duration, orders <-chan or
 	}
 }
 
-// reap collects the command and the orphans that this process adopts, and closes gone when none of them is left.
+// reap waits for the command, and for the orphaned processes that the guard adopts. It sends the command's status to
+// exited, and closes gone when none of the processes is left.
 func reap(command int, exited chan<- syscall.WaitStatus, gone chan<- struct{}) {
 	for {
 		var status syscall.WaitStatus
@@ -128,12 +137,13 @@ func reap(command int, exited chan<- syscall.WaitStatus, gone chan<- struct{}) {
 		}
 		if pid == command && exited != nil {
 			exited <- status
-			exited = nil // an orphan may get the same ID
+			exited = nil // an orphan may later reuse the command's process ID
 		}
 	}
 }
 
-// kill repeats the signal, because a process may fork between being found and being killed.
+// kill sends SIGKILL to the command and its children until all of them are gone. It has to repeat the signal, because a
+// process may fork between being found and being killed.
 func kill(pid int, gone <-chan struct{}) {
 	late := time.After(orphanGrace)
 	for pause := pollInterval; ; {

@@ -1,8 +1,8 @@
-// Package guard runs a command that must not outlive a deadline, and neither must its children.
+// Package guard runs a command so that neither the command nor its children outlive a deadline.
 //
-// A second troupectl process, the guard, stands between the caller and the command, and reads orders from a pipe. It
-// kills the command and its children when the pipe closes or the deadline passes. So they also end if the caller is
-// killed or paused.
+// The calling process starts a second troupectl process, the guard, which starts the command. The guard reads orders
+// from the caller through a pipe. It kills the command and its children when the pipe closes or the deadline passes. So
+// the command also ends if the caller is killed or paused.
 package guard
 
 import (
@@ -16,13 +16,16 @@ import (
 	"time"
 )
 
-// Argument makes troupectl a guard if it comes first. The command follows.
+// Argument is the first command-line argument of a troupectl process that is to run as a guard. The remaining arguments
+// are the command to run.
 const Argument = "__guard"
 
-// processName keeps "pkill -9 troupectl" from reaching the guard, which must outlive the caller to end the command.
+// processName is the name of the guard process. It differs from "troupectl", so that "pkill -9 troupectl" does not kill
+// the guard. The guard must outlive the caller in order to end the command.
 const processName = "lock-guard"
 
-// Notify sends the signals that ask a job to end to c. Those that are ignored, as under nohup, stay so for the command.
+// Notify relays SIGINT, SIGTERM, SIGHUP and SIGQUIT to c. It skips any of them that this process ignores, for example
+// under nohup, so that the command inherits them as ignored too.
 func Notify(c chan<- os.Signal) {
 	for _, sig := range []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT} {
 		if !signal.Ignored(sig) {
@@ -31,26 +34,29 @@ func Notify(c chan<- os.Signal) {
 	}
 }
 
-// order is a message to the guard. The first one starts the command.
+// order is a message from the calling process to the guard. The first order makes the guard start the command.
 type order struct {
-	// Signal, unless 0, goes to the command and its children.
+	// Signal is a signal that the guard should send to the command and its children, or 0.
 	Signal syscall.Signal
-	// Relayed means that the caller has got Signal itself, perhaps together with its whole process group.
+	// Relayed is true if the calling process has itself received Signal. The signal may then have gone to the whole
+	// process group, including the command.
 	Relayed bool
-	// Deadline is on sharedClock, so that time spent in the pipe does not extend it.
+	// Deadline is an absolute time on sharedClock, so that a delay in the pipe does not extend the deadline.
 	Deadline time.Duration
 }
 
-// Process is a guarded command. Its methods are for one goroutine.
+// Process is a command that runs under a guard. Its methods must not be called concurrently.
 type Process struct {
-	// Done gets the command's result, as from exec.Cmd.Wait. Death by a signal is status 255.
+	// Done receives the command's result, as exec.Cmd.Wait would return it. A command that was killed by a signal has the
+	// exit status 255.
 	Done <-chan error
 
 	orders   io.Writer
 	deadline time.Duration
 }
 
-// Start runs a command with further variables, this process's output, and no input.
+// Start runs command under a guard, which kills it at deadline. The command gets this process's environment plus
+// variables. It shares this process's stdout and stderr, and has no stdin.
 func Start(command, variables []string, deadline time.Time) (*Process, error) {
 	if _, err := exec.LookPath(command[0]); err != nil {
 		return nil, fmt.Errorf("%w; name a program, or pass a shell's line as -- sh -c 'LINE'", err)
@@ -79,20 +85,22 @@ func Start(command, variables []string, deadline time.Time) (*Process, error) {
 
 // Extend moves the deadline.
 func (p *Process) Extend(deadline time.Time) {
-	now := sharedClock() // read first, so that a pause here makes the deadline earlier
+	now := sharedClock() // read before time.Until, so that a pause in between makes the deadline earlier
 	p.deadline = now + time.Until(deadline)
 	p.send(order{})
 }
 
-// Relay passes a signal that this process has got on to the command and its children, unless they have got it too.
+// Relay passes a signal that this process has received on to the command and its children, unless they have received it
+// too.
 func (p *Process) Relay(sig syscall.Signal) { p.send(order{Signal: sig, Relayed: true}) }
 
 func (p *Process) send(o order) {
 	o.Deadline = p.deadline
-	_ = json.NewEncoder(p.orders).Encode(o) // Done reports a guard that has ended
+	_ = json.NewEncoder(p.orders).Encode(o) // if the guard has exited, Done reports that
 }
 
-// Stop sends SIGTERM, and SIGKILL after grace or at the deadline. It waits until the command and its children are gone.
+// Stop sends SIGTERM to the command and its children. SIGKILL follows after grace, or at the deadline if that is
+// earlier. Stop waits until the command and its children are gone.
 func (p *Process) Stop(grace time.Duration) {
 	p.deadline = min(p.deadline, sharedClock()+grace)
 	p.send(order{Signal: syscall.SIGTERM})

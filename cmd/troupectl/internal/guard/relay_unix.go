@@ -9,34 +9,40 @@ import (
 )
 
 const (
-	// groupSignalWait is how long the guard waits for its own copy of a signal that another process has got.
+	// groupSignalWait is how long the guard waits to receive a signal itself, when the caller or the command may have
+	// received one. A signal to the whole process group does not reach all processes at the same time.
 	groupSignalWait = 250 * time.Millisecond
-	// signalProbeWait is how long the guard waits for the witness to report a signal that the guard has got.
+	// signalProbeWait is how long the guard, after receiving a signal, waits for the signalProbe to report the same
+	// signal.
 	signalProbeWait = 500 * time.Millisecond
-	// sameSignalWindow is how long after its own copy the guard takes the caller's for the same signal. The caller may
-	// get two, because timeout(1) signals first its child and then the group.
+	// sameSignalWindow is used to recognize duplicates of a signal. If the caller relays a signal within this time after
+	// the guard has received the same signal, the guard treats both as one. The caller may even receive a signal twice,
+	// because timeout(1) signals first its child and then the whole group.
 	sameSignalWindow = time.Second
 )
 
-// relay gets each signal to the command and its children once. A second copy would end the processes that a shell's
-// trap has started, and many programs take it as the order to skip their cleanup.
+// relay delivers each signal to the command and its children exactly once. A second delivery would end the processes
+// that a shell's trap has started, and many programs take it as the order to skip their cleanup.
 //
-// Ctrl-C, a hangup and "kill %1" reach the whole process group, whereas "kill PID" reaches only the caller. The guard
-// is in that group, and takes a signal for the whole group's if both it and its witness get it.
+// Ctrl-C, a hangup and "kill %1" reach the whole process group, whereas "kill PID" reaches only the calling troupectl.
+// The guard is in the caller's process group. It assumes that a signal went to the whole group if both the guard and
+// its signalProbe have received the signal.
 type relay struct {
 	command     int
 	signalProbe *signalProbe
 	own         <-chan os.Signal
 	// gone is closed when the command and its children have ended.
 	gone <-chan struct{}
-	// last is the latest signal that the command has got, or 0.
+	// last is the latest signal that the command has received, or 0.
 	last syscall.Signal
-	// ownSignal is the latest signal that the guard has got, and ownTime is when it had passed that on.
+	// ownSignal is the latest signal that the guard itself has received. ownTime is when the guard finished passing that
+	// signal on.
 	ownSignal syscall.Signal
 	ownTime   time.Time
 }
 
-// guardGot passes the guard's own signal on to the processes that it has missed.
+// guardGot handles a signal that the guard itself has received. It passes the signal on to the command and those of its
+// children that have not received it too.
 func (r *relay) guardGot(received os.Signal, deadline time.Duration) {
 	r.last = received.(syscall.Signal)
 	if r.signalProbe.saw(r.last, shortened(signalProbeWait, deadline)) {
@@ -52,12 +58,12 @@ func (r *relay) passedOn(sig syscall.Signal) bool {
 	return sig == r.ownSignal && time.Since(r.ownTime) < sameSignalWindow
 }
 
-// shortened limits a wait, so that most of the time until the deadline stays the command's.
+// shortened limits wait to a quarter of the time until deadline, so that the command keeps most of that time.
 func shortened(wait, deadline time.Duration) time.Duration {
 	return min(wait, (deadline-sharedClock())/4)
 }
 
-// awaitOwn waits briefly for the guard's own copy of a signal.
+// awaitOwn waits briefly for a signal to the guard itself, and passes the signal on if one arrives.
 func (r *relay) awaitOwn(deadline time.Duration) {
 	select {
 	case received := <-r.own:
@@ -77,8 +83,9 @@ func (r *relay) obey(o order) {
 	}
 }
 
-// endOrphans asks the children of an interrupted command to end, unless they are doing so. SIGINT and SIGQUIT do not
-// count, because a shell's background jobs ignore them.
+// endOrphans sends SIGTERM to the children of an interrupted command, unless the last signal was SIGTERM or SIGHUP and
+// so is already ending them. An earlier SIGINT or SIGQUIT is not enough, because a shell's background jobs ignore those
+// signals.
 func (r *relay) endOrphans() {
 	if r.last != syscall.SIGTERM && r.last != syscall.SIGHUP {
 		signalTree(r.command, r.signalProbe.pid, syscall.SIGTERM)

@@ -11,29 +11,30 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// commandSharesGroup says whether a signal to the guard's process group reaches the command.
+// commandSharesGroup is true if a signal to the guard's process group also reaches the command.
 const commandSharesGroup = true
 
-// startTree makes this process adopt the command's orphans, so that all stay its descendants, even after setsid. The
-// command remains in the caller's process group, and so can use the terminal.
+// startTree starts the command. It first makes the guard a subreaper, which adopts the command's orphans. All processes
+// that the command starts therefore stay descendants of the guard, even after setsid. The command remains in the
+// caller's process group, and so can use the terminal.
 func startTree(cmd *exec.Cmd) error {
 	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // the guard works under any name
 
-	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil { // as under qemu-user
+	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil { // fails under qemu-user, for example
 		fmt.Fprintf(os.Stderr, "Warning: cannot adopt the command's orphans (%v), so they may outlive the lock\n", err)
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return cmd.Start()
 }
 
-// awaitUnadopted has nothing to wait for, because an orphan is either adopted or cannot be found.
+// awaitUnadopted does nothing on Linux, because the guard has either adopted an orphan or cannot find it.
 func awaitUnadopted(int) {}
 
-// signalTree signals all descendants of this process but spared, which may be 0.
+// signalTree sends sig to all descendants of this process, except the process with the ID spared, which may be 0.
 func signalTree(_, spared int, sig syscall.Signal) {
 	for _, pid := range descendants() {
 		if pid != spared {
-			_ = syscall.Kill(pid, sig) // it may have ended
+			_ = syscall.Kill(pid, sig) // the process may have exited
 		}
 	}
 }
@@ -42,12 +43,13 @@ func signalTree(_, spared int, sig syscall.Signal) {
 func signalOtherGroups(_ int, sig syscall.Signal) {
 	for _, pid := range descendants() {
 		if group, err := syscall.Getpgid(pid); err == nil && group != syscall.Getpgrp() {
-			_ = syscall.Kill(pid, sig) // it may have ended
+			_ = syscall.Kill(pid, sig) // the process may have exited
 		}
 	}
 }
 
-// descendants lists parents first. If its child were signaled before it, a shell would go on to its next line.
+// descendants returns the IDs of all descendants of this process, with each parent before its children. The order
+// matters for signals: if a shell's child were signaled before the shell, the shell would go on to its next command.
 func descendants() (all []int) {
 	children := childrenByParent()
 	for queue := children[os.Getpid()]; len(queue) > 0; {
@@ -60,13 +62,13 @@ func descendants() (all []int) {
 
 func childrenByParent() map[int][]int {
 	children := map[int][]int{}
-	entries, _ := os.ReadDir("/proc") // the guard was found through /proc, and kill tries again
+	entries, _ := os.ReadDir("/proc") // /proc exists, since os.Executable used it; kill retries after an error
 	for _, entry := range entries {
 		pid, err := strconv.Atoi(entry.Name())
 		if err != nil {
 			continue
 		}
-		stat, _ := os.ReadFile("/proc/" + entry.Name() + "/stat") // empty if it has ended
+		stat, _ := os.ReadFile("/proc/" + entry.Name() + "/stat") // empty if the process has exited
 		// The line begins "PID (NAME) STATE PARENT", and NAME may contain anything.
 		var state string
 		var parent int
