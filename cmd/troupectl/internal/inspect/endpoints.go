@@ -15,7 +15,8 @@ import (
 	"troupe/proto/urltext"
 )
 
-// clusterFlag adds --cluster. The function it returns lists the endpoints to ask, and the address to print for each.
+// clusterFlag adds the flag --cluster to cmd. The returned function lists the endpoints to ask, and the address to
+// print for each of them.
 func clusterFlag(e *cli.Env, cmd *cobra.Command) func(context.Context) (endpoints, printed []string, _ error) {
 	all := cmd.Flags().Bool("cluster", false, "ask every started member, through --endpoints or at its first client URL")
 	return func(ctx context.Context) (endpoints, printed []string, _ error) {
@@ -41,15 +42,18 @@ func clusterFlag(e *cli.Env, cmd *cobra.Command) func(context.Context) (endpoint
 				printed = append(printed, name)
 			}
 		}
-		if len(endpoints) == 0 { // the cluster has never had a quorum
+		if len(endpoints) == 0 { // no member has published a client URL, so the cluster has never had a quorum
 			return e.Endpoints(), e.Endpoints(), nil
 		}
 		return endpoints, printed, nil
 	}
 }
 
-// addresses returns where to ask a member, and what to print for it. Only a forwarded address is known to lead to this
-// member. Another may answer at the first client URL, so that is printed as it is.
+// addresses returns the address at which to ask m, and the address to print for m. forwarded is an address from
+// --endpoints that is known to lead to m, or "".
+//
+// With a forwarded address, memberlist.Printed chooses what to print. Without one, m is asked at its first client URL.
+// That URL is printed unchanged, because another member may respond there.
 func addresses(members []*pb.Member, m *pb.Member, forwarded string) (dialled, printed string) {
 	if forwarded == "" {
 		first := urltext.Plain(m.ClientURLs[0])

@@ -53,7 +53,8 @@ func Keyspace(e *cli.Env) *cobra.Command {
 }
 
 func scan(ctx context.Context, e *cli.Env, endpoint string, query url.Values) ([]byte, error) {
-	// Any quick answer shows that the member is worth the long wait.
+	// Request a cheap page first, with the normal timeout. Any HTTP response, even an error, shows that the member is
+	// reachable and so worth the long wait for the scan.
 	if _, err := e.Get(ctx, endpoint, "/version"); err != nil {
 		if _, answered := errors.AsType[*cli.HTTPError](err); !answered {
 			return nil, err
