@@ -5,13 +5,16 @@ import (
 	"regexp"
 )
 
-// A defragmentation renames its copy while bbolt has it open. Errors of that file keep the temporary name, which the
-// operator would look for in vain. bbolt passes some of them on as text, so the text is what must be corrected.
+// A defragmentation builds a copy under a temporary name such as db.tmp.123, and renames the copy over the database
+// while bbolt has it open. Later errors of that open file still contain the temporary name, so an operator would look
+// for a file that does not exist. bbolt passes some of these errors on only as text, so the name has to be replaced in
+// the error's text.
 
-// copyName matches the names that copyPattern gives.
+// copyName matches the temporary file names that are generated from copyPattern.
 var copyName = regexp.MustCompile(`db\.tmp\.\d+`)
 
-// renamedError is an error of a database that may have begun as a copy.
+// renamedError wraps an error of a database that may have been created as a defragmentation's copy. In the error's
+// text, it replaces the copy's temporary name by the database's current name.
 type renamedError struct {
 	err  error
 	name string
@@ -21,5 +24,6 @@ func (e renamedError) Error() string { return copyName.ReplaceAllLiteralString(e
 
 func (e renamedError) Unwrap() error { return e.err }
 
-// named gives an error, which must not be nil, the database's present name.
+// named wraps err so that its text contains the database's current file name instead of a temporary name. err must not
+// be nil.
 func (f *File) named(err error) error { return renamedError{err: err, name: filepath.Base(f.path)} }

@@ -8,10 +8,12 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// reserveStepBytes is how much of the reserve is allocated at a time, so that a nearly full disk yields a part of it.
+// reserveStepBytes is how much of the disk reserve is allocated at a time. Allocating in steps gets at least a part of
+// the reserve on a nearly full disk.
 const reserveStepBytes = 256 << 10
 
-// reserve is disk space in an unlinked file, which leaves nothing in the data directory. The zero value holds none.
+// reserve is disk space that is set apart for a compaction or a defragmentation on a full disk. The space is held by an
+// unlinked file, so no file appears in the data directory. The zero value holds no space.
 type reserve struct {
 	mu     sync.Mutex
 	file   *os.File
@@ -36,7 +38,7 @@ func (f *File) HoldReserve() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.file == nil && !r.closed && canAllocate {
-		r.file, _ = f.createUnlinked() // the next call tries again
+		r.file, _ = f.createUnlinked() // after an error, the next call of HoldReserve tries again
 	}
 	const wanted = dbfile.CopyReserveBytes + dbfile.ReserveBytes
 	for r.file != nil && r.bytes < wanted && allocate(r.file, r.bytes, reserveStepBytes) == nil {
@@ -56,7 +58,7 @@ func (r *reserve) shrinkTo(bytes int64) {
 	bytes = min(bytes, r.bytes)
 	if r.file != nil && r.file.Truncate(bytes) == nil {
 		r.bytes = bytes
-		_ = r.file.Sync() // a journal may hold the blocks until it commits
+		_ = r.file.Sync() // a journaling file system may not free the blocks before its journal commits
 	}
 }
 
@@ -64,7 +66,7 @@ func (r *reserve) close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.file != nil {
-		_ = r.file.Close() // it holds no data
+		_ = r.file.Close() // an error does not matter, because the file has no data
 	}
 	r.file, r.bytes, r.closed = nil, 0, true
 }

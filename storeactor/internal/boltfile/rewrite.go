@@ -11,14 +11,18 @@ import (
 // newFilePages is how many pages bbolt writes, under one sync, when it creates a database.
 const newFilePages = 4
 
-// rewriteLastCommit makes the commit that was walked durable, by writing its meta page again. No byte changes.
+// rewriteLastCommit makes sure that the commit which the walk has checked is on the disk, and not only in the page
+// cache. It writes that commit's meta page again, unchanged, and syncs it.
 //
-// Suppose the sync of the meta page of commit 8 has failed, and the member has exited. Linux keeps that page readable,
-// but has marked it clean, so no later sync writes it. The disk still has commit 7, whose pages now look free. Commit 9
-// overwrites them, and a power cut before its own meta page leaves a database that is damaged.
+// Without this step, a failed sync could corrupt the database later. Suppose that the sync of the meta page of commit 8
+// has failed, and the member has exited. Linux keeps that page readable, but has marked it clean, so no later sync
+// writes it. The restarted member sees commit 8, and takes the pages of commit 7 for free, although the disk still has
+// commit 7 as its newest. Commit 9 overwrites those pages. A power cut before the meta page of commit 9 is written then
+// leaves a corrupt database.
 //
-// The other pages of a commit were synced before its meta page was written. A disk that is too full to overwrite a
-// page does not keep the member from starting.
+// The commit's other pages need no rewrite, because bbolt synced them before it wrote the meta page. The exception is a
+// new database without a commit, whose first pages are all written again. If the disk is too full even to overwrite a
+// page, rewriteLastCommit returns nil, so that the member can still start.
 func (w *walk) rewriteLastCommit(path string, options Options) (err error) {
 	if options.NoSync {
 		return nil
@@ -37,7 +41,8 @@ func (w *walk) rewriteLastCommit(path string, options Options) (err error) {
 	if !bytes.HasPrefix(pages[boltMetaOffset:], w.meta.record[:]) {
 		from = size
 	}
-	if !bytes.HasPrefix(pages[from+boltMetaOffset:], w.meta.record[:]) { // Linux has dropped the page meanwhile
+	// If neither page matches, Linux has evicted the unsynced meta page from its cache since the walk read it.
+	if !bytes.HasPrefix(pages[from+boltMetaOffset:], w.meta.record[:]) {
 		return fmt.Errorf("%w: two reads of its header disagree", dbfile.ErrUnreadable)
 	}
 	to := from + size

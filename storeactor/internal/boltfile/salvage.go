@@ -14,16 +14,19 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// DamagedFile reads what is left of a database. It skips each page and element that it cannot read.
+// DamagedFile reads the parts of a corrupt database that are still readable. It skips each page and each element of a
+// page that it cannot read.
 type DamagedFile struct {
-	reader *pageChecker // only its bounds-checked reads are used
+	reader *pageChecker // used only for its bounds-checked read methods
 	// headers are the valid meta pages, newest first.
 	headers []boltMeta
-	// stopped makes every page unreadable once it returns an error.
+	// stopped returns the error of OpenDamaged's context. Once that error is not nil, every page counts as unreadable.
 	stopped func() error
 }
 
-// OpenDamaged reads the headers of a file. Once ctx has ended, no result counts. The caller accounts for failed reads.
+// OpenDamaged reads the meta pages of a corrupt database file. A DamagedFile skips a page whose read fails, and does
+// not report the error, so the caller has to record failed reads itself. Once ctx has ended, all pages count as
+// unreadable, so the caller must discard any result.
 func OpenDamaged(ctx context.Context, file io.ReaderAt, size int64) *DamagedFile {
 	f := &DamagedFile{stopped: ctx.Err}
 	newest, valid, _ := newestBoltMeta(file, size)
@@ -38,7 +41,7 @@ func OpenDamaged(ctx context.Context, file io.ReaderAt, size int64) *DamagedFile
 	return f
 }
 
-// page returns a branch or a leaf, or nil.
+// page reads the page with the given ID. It returns nil unless the page is readable, and is a branch or a leaf.
 func (f *DamagedFile) page(id uint64) *boltPage {
 	meta := &f.reader.meta
 	if id < 2 || id >= meta.pages || f.stopped() != nil {
@@ -53,7 +56,7 @@ func (f *DamagedFile) page(id uint64) *boltPage {
 	return p
 }
 
-// leaves yields all leaves of the file, also those that are free or cut off from their tree.
+// leaves yields all leaf pages of the file, including free pages and pages that no tree leads to.
 func (f *DamagedFile) leaves(yield func(*boltPage) bool) {
 	for id := range f.reader.meta.pages {
 		if p := f.page(id); p != nil && p.kind() == boltLeafPage && !yield(p) {
@@ -62,7 +65,7 @@ func (f *DamagedFile) leaves(yield func(*boltPage) bool) {
 	}
 }
 
-// AllRecords passes on the records of all leaves, whatever bucket or commit they belong to.
+// AllRecords calls record for each readable record of every leaf page, whichever bucket or commit the page belongs to.
 func (f *DamagedFile) AllRecords(record func(key, value []byte)) {
 	for p := range f.leaves {
 		f.walkTree(p, func(key, value []byte) bool {
@@ -72,18 +75,20 @@ func (f *DamagedFile) AllRecords(record func(key, value []byte)) {
 	}
 }
 
-// Commit is one state of a DamagedFile. The zero value has no bucket.
+// Commit is the state of a DamagedFile after one bbolt commit. The zero value has no buckets.
 type Commit struct {
-	// tops are the top pages of the buckets, nil where they are lost.
+	// tops has the top page of each bucket's tree, or nil if that page is lost.
 	tops      [bucketCount]*boltPage
 	sequences [bucketCount]uint64
-	// transaction is 0 if no header names the commit.
+	// transaction is bbolt's number of the commit. It is 0 if no meta page refers to the commit.
 	transaction uint64
-	// sealConfirmed means that the meta page vouches for the seal, in this commit or the one before.
+	// sealConfirmed is true if the meta page records that the seal (the stored digest of all checksums) was valid in this
+	// commit or in the previous commit.
 	sealConfirmed bool
 }
 
-// Commits returns the commits that the headers name and whose root is readable, newest first.
+// Commits returns the commits that the file's meta pages refer to, newest first. It leaves out a commit whose root page
+// is unreadable.
 func (f *DamagedFile) Commits() (commits []*Commit) {
 	for _, header := range f.headers {
 		if c := f.commitAt(f.page(header.root)); c != nil {
@@ -95,7 +100,8 @@ func (f *DamagedFile) Commits() (commits []*Commit) {
 	return commits
 }
 
-// FindCommits searches the whole file for roots. Later commits may have reused the pages below them.
+// FindCommits searches the whole file for pages that look like the root page of a commit, and returns those commits.
+// Later commits may have reused the pages below such a root.
 func (f *DamagedFile) FindCommits() (commits []*Commit) {
 	for p := range f.leaves {
 		if e, err := f.reader.element(p, 0); err != nil || e.flags != boltBucketFlag {
@@ -111,7 +117,7 @@ func (f *DamagedFile) FindCommits() (commits []*Commit) {
 	return commits
 }
 
-// commitAt returns nil for a root that leads to no bucket.
+// commitAt returns the commit that has the given root page, or nil if that page leads to no bucket.
 func (f *DamagedFile) commitAt(root *boltPage) *Commit {
 	c := &Commit{}
 	f.walkTree(root, func(name, value []byte) bool {
@@ -134,17 +140,20 @@ func (f *DamagedFile) commitAt(root *boltPage) *Commit {
 	return c
 }
 
-// Gap is a place in a bucket where records are missing, between two keys that are not. nil is the bucket's end.
+// Gap is a place in a bucket where records are missing. After and Before are the keys of the readable records on either
+// side. A nil After stands for the start of the bucket, and a nil Before for its end.
 type Gap struct{ After, Before []byte }
 
-// ReadBucket passes the readable records of a bucket to accept, which may keep them, in the order of their keys. A
-// record that it refuses counts as missing.
+// ReadBucket passes the readable records of a bucket to accept, in key order, and returns the gaps where records are
+// missing. A record for which accept returns false counts as missing. accept may keep the slices.
 func (f *DamagedFile) ReadBucket(c *Commit, name proto.Bucket, accept func(key, value []byte) bool) []Gap {
 	return f.walkTree(c.tops[bucketNumber(name)], accept)
 }
 
-// Compare checks the sums of the records that were read against the stored ones. It reports whether they vouch for all
-// records. If not, it names the buckets that differ, unless another program has written since the sums were stored.
+// Compare compares the checksums that the commit has stored with read, which has the sum of the records that the caller
+// has read from each bucket. If all sums match, verified is true. Otherwise differing lists the buckets that do not
+// match. differing is empty if the stored checksums do not apply, because another program has written to the database
+// since they were stored.
 func (c *Commit) Compare(read map[proto.Bucket]checksum.Sum) (verified bool, differing []proto.Bucket) {
 	var found, stored bucketSums
 	for i, name := range dbfile.Buckets {
@@ -168,7 +177,7 @@ func (c *Commit) Compare(read map[proto.Bucket]checksum.Sum) (verified bool, dif
 	return false, differing
 }
 
-// tolerantWalk reads one tree, depth first.
+// tolerantWalk reads one B+ tree depth first. Where a page or a record is unreadable, it records a gap and continues.
 type tolerantWalk struct {
 	file   *DamagedFile
 	accept func(key, value []byte) bool
@@ -191,9 +200,9 @@ func (w *tolerantWalk) miss() {
 	}
 }
 
-// visit reads a page whose keys are below high, unless that is nil.
+// visit reads the page p and all pages below it. Their keys must be less than high. A nil high is no limit.
 func (w *tolerantWalk) visit(p *boltPage, high []byte, depth int) {
-	// Only the page of an inline bucket is ever empty.
+	// An empty page counts as corrupt, unless it is the page of an inline bucket, which is then only a page header.
 	if p == nil || w.seen[p.id] || depth == boltDepthMax || p.count() == 0 && p.size > boltPageHeader {
 		w.miss()
 		return

@@ -18,36 +18,42 @@ import (
 // scrubLeavesMax is how many leaves of the key bucket one step of a scrub reads.
 const scrubLeavesMax = 128
 
-// scrubWaits are the pauses before a range that has failed is read again. A fault that outlasts them is a finding.
+// scrubWaits are the pauses before each retry of a range of leaves that has failed the scrub's check. The scrub reports
+// the fault only if the last retry fails too.
 var scrubWaits = []time.Duration{time.Second, 2 * time.Second, 4 * time.Second}
 
-// Scrub implements dbfile.Checksummed. Each step checks a range of revisions in a view of its own. One view for the
-// whole scrub would keep freed pages from being reused, and could make a busy database grow to its quota.
+// Scrub implements dbfile.Checksummed. It checks the database in steps, and opens a new view (read transaction) for
+// each step's range of revisions. A single view for the whole scrub would keep bbolt from reusing freed pages, so a
+// busy database could grow to its quota.
 func (f *File) Scrub(pause func(least time.Duration) error) error {
 	records := f.lastManifest().records
 	if records == nil {
 		return errors.New("the key bucket holds a key that is no revision")
 	}
 	s := &scrub{of: f, pause: pause}
-	err := s.run(records.Last()) // a scrub must not chase the writes
+	// Stop at the record that is the last one now, or constant writes could keep the scrub from ending.
+	err := s.run(records.Last())
 	return cmp.Or(f.Damage(), s.finding(), err, s.unchecked)
 }
 
-// scrub is one pass over the database.
+// scrub is the state of one pass that checks the whole database.
 type scrub struct {
 	of    *File
 	pause func(least time.Duration) error
-	// lost is the first fault of the disk's copy that the page cache does not have. lostRanges counts all such ranges.
+	// lost is the error of the first range that is bad on the disk but intact in the page cache. lostRanges counts all
+	// such ranges.
 	lost       error
 	lostRanges int
-	// unchecked is the first other error that has kept a range from being checked on the disk.
+	// unchecked is the first error that prevented the check of a range on the disk, but shows neither corruption nor a
+	// failing disk.
 	unchecked error
 }
 
-// scrubResult is what one look at a range has shown.
+// scrubResult is the result of one check of a range of leaves.
 type scrubResult struct {
 	next []byte
-	// onDisk is the error of the direct read. cached is that of the read through the page cache, which follows it.
+	// onDisk is the error of the direct read, which bypasses the page cache. cached is the error of the read through the
+	// page cache, which is made only if the direct read has not succeeded.
 	onDisk, cached error
 }
 
@@ -63,7 +69,7 @@ func (s *scrub) run(last checksum.Position) error {
 		case err != nil:
 			return err
 		case errors.Is(errors.Join(r.onDisk, r.cached), dbfile.ErrViewCutOff):
-		case r.cached != nil: // only what the member's own reads would see halts it
+		case r.cached != nil: // halt the member only for a fault that its normal reads would meet too
 			return s.of.noteDamage(r.cached)
 		default:
 			s.noteDisk(r)
@@ -88,8 +94,8 @@ func (s *scrub) noteDisk(r scrubResult) {
 	s.lostRanges++
 }
 
-// checkRangeWithRetries repeats a look whose reads fail. Once the disk is known to be failing, it no longer waits for
-// the disk.
+// checkRangeWithRetries checks a range, and repeats the check after each of scrubWaits while the reads fail. If only
+// the direct read fails, and an earlier range has already shown that the disk is failing, it does not retry.
 func (s *scrub) checkRangeWithRetries(from []byte) (scrubResult, error) {
 	r := s.checkRange(from)
 	for _, wait := range scrubWaits {
@@ -105,7 +111,8 @@ func (s *scrub) checkRangeWithRetries(from []byte) (scrubResult, error) {
 	return r, nil
 }
 
-// checkRange checks one range on the disk, and through the page cache if that does not succeed.
+// checkRange checks one range of leaves with direct reads from the disk. If that does not succeed, it checks the range
+// again through the page cache.
 func (s *scrub) checkRange(from []byte) (r scrubResult) {
 	v, err := s.of.beginView()
 	if err != nil {
@@ -124,13 +131,15 @@ func (s *scrub) checkRange(from []byte) (r scrubResult) {
 	case proto.IsIOFailure(err):
 		r.onDisk = err
 	case errors.Is(r.onDisk, syscall.EINVAL):
-		r.onDisk = nil // as after any other error of the open: the system has no direct reads
+		// The system does not support direct reads, which is no fault. Check the range only through the page cache.
+		r.onDisk = nil
 	}
 	r.next, r.cached = v.checkRange(v.file, from)
 	return r
 }
 
-// finding returns what the disk has lost, or nil.
+// finding returns an error that reports the ranges which are bad on the disk but intact in the page cache. It returns
+// nil if there are none.
 func (s *scrub) finding() error {
 	if s.lost == nil {
 		return nil
@@ -144,8 +153,9 @@ func (s *scrub) finding() error {
 	return &proto.FindingError{Finding: finding, Err: err}
 }
 
-// checkRange checks some leaves of the key bucket, beginning with the one for from, and the pages above them. With a
-// nil from it also checks the other buckets. It returns the first key of the next leaf, or nil.
+// checkRange checks up to scrubLeavesMax leaves of the key bucket, and the branch pages above them. It begins with the
+// leaf that covers the key from. If from is nil, it also checks all other buckets. It returns the first key of the next
+// unchecked leaf, or nil at the end of the bucket.
 func (v *view) checkRange(file io.ReaderAt, from []byte) (next []byte, err error) {
 	pages, err := v.imageOn(file)
 	if err != nil {
@@ -155,7 +165,7 @@ func (v *view) checkRange(file io.ReaderAt, from []byte) (next []byte, err error
 	if err != nil {
 		return nil, err
 	}
-	w.workersMax = 1 // the WAL may share the disk
+	w.workersMax = 1 // read one span at a time, because the WAL may be on the same disk
 	r := scrubRange{walk: w, from: from}
 	if err := w.run(r.choose); err != nil {
 		return nil, err
@@ -168,16 +178,16 @@ func (v *view) checkRange(file io.ReaderAt, from []byte) (next []byte, err error
 	return r.high, w.compareSums(want, v.manifest.records, r.choose)
 }
 
-// scrubRange narrows a walk to one step of a scrub.
+// scrubRange selects the pages that a walk reads in one step of a scrub.
 type scrubRange struct {
 	walk *walk
 	from []byte
-	// low and high limit the keys that the chosen leaves must hold. nil is no limit.
+	// low and high bound the range of keys that the chosen leaves cover. nil means no bound.
 	low, high []byte
 }
 
 func (r *scrubRange) choose(level []pageRef) (chosen []pageRef, err error) {
-	var keys []pageRef // the children of one page, in order
+	var keys []pageRef // the candidates in the key bucket: children of one page, in key order
 	for _, ref := range level {
 		_, high := ref.limits()
 		switch {

@@ -15,8 +15,10 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// Checksums are stored in the sequence numbers of bbolt's buckets, which etcd neither uses nor hashes. The meta bucket
-// holds the seal, and each other bucket the sum of its records, which only serves to name a damaged bucket.
+// troupe stores its checksums in the sequence numbers of bbolt's buckets, which etcd neither uses nor hashes. The
+// sequence number of the meta bucket is the seal, a digest of the sums of all buckets. The sequence number of every
+// other bucket is the sum of the checksums of that bucket's records. The seal alone detects corruption. The separate
+// sums only show which bucket is corrupt.
 
 // bucketCount is the length of dbfile.Buckets.
 const bucketCount = 10
@@ -26,10 +28,10 @@ var (
 	metaBucket = bucketNumber(proto.BucketMeta)
 )
 
-// bucketNumber returns the place of a bucket in dbfile.Buckets, or -1.
+// bucketNumber returns the index of a bucket in dbfile.Buckets, or -1 for an unknown bucket.
 func bucketNumber(name proto.Bucket) int { return slices.Index(dbfile.Buckets, name) }
 
-// bucketSums has the sum of each bucket's records.
+// bucketSums has, for each bucket, the sum of the checksums of its records.
 type bucketSums [bucketCount]checksum.Sum
 
 func (s *bucketSums) digest() uint32 {
@@ -40,7 +42,9 @@ func (s *bucketSums) digest() uint32 {
 	return uint32(checksum.Of(nil, encoded))
 }
 
-// seal is the low half of the number of the transaction that wrote it, and then the digest of all sums. Zero is none.
+// seal is the stored checksum of a whole database. Its upper 32 bits are the low 32 bits of the number of the bbolt
+// transaction that wrote the seal. Its lower 32 bits are the digest of the sums of all buckets. Zero means that the
+// database has no seal.
 type seal uint64
 
 func (s seal) writtenIn(transaction uint64) bool {
@@ -50,27 +54,30 @@ func (s seal) covers(sums *bucketSums) bool { return s != 0 && s.digest() == sum
 func (s seal) transaction() uint64          { return uint64(s >> 32) }
 func (s seal) digest() uint32               { return uint32(s) }
 
-// manifest is what one commit must hold. It comes from a checked walk and the writes since, and is immutable.
+// manifest describes what the database must contain at one commit, so that reads can be checked against it. A manifest
+// is computed by a walk that has checked the file, and updated by each later write transaction. The manifest of a
+// finished commit is immutable.
 type manifest struct {
 	transaction uint64
-	seal        seal // as stored, so it may be out of date
+	seal        seal // the seal that the file contains, which may not match sums
 	sums        bucketSums
 	index       uint64 // the applied index
-	// records is nil if the key bucket has a key that is no revision. No store runs on such a database.
+	// records has the checksum of each record of the key bucket. It is nil if that bucket has a key that is not a
+	// revision. The store does not run on such a database.
 	records *checksum.Table
 }
 
 // emptyManifest describes a file that bbolt has just created.
 func emptyManifest() *manifest { return &manifest{transaction: 1, records: new(checksum.Table)} }
 
-// at returns the manifest of a later transaction that has changed no record.
+// at returns a copy of m for a later transaction, with the same records.
 func (m *manifest) at(transaction uint64) *manifest {
 	later := *m
 	later.transaction = transaction
 	return &later
 }
 
-// store writes the sums and a new seal.
+// store computes a new seal, and writes the seal and the buckets' sums into the buckets' sequence numbers.
 func (m *manifest) store(buckets *[bucketCount]*bbolt.Bucket) error {
 	m.seal = seal(m.transaction<<32 | uint64(m.sums.digest()))
 	for i, b := range buckets {
@@ -79,7 +86,7 @@ func (m *manifest) store(buckets *[bucketCount]*bbolt.Bucket) error {
 			sequence = uint64(m.seal)
 		}
 		if b.Sequence() == sequence {
-			continue // setting it would rewrite the bucket's top page
+			continue // setting the same sequence number again would rewrite the bucket's top page
 		}
 		if err := b.SetSequence(sequence); err != nil {
 			return err
@@ -88,8 +95,8 @@ func (m *manifest) store(buckets *[bucketCount]*bbolt.Bucket) error {
 	return nil
 }
 
-// checkRoot fails unless a transaction has begun at the commit that m describes. After a lost write of a meta page or
-// of the root, bbolt would silently go on from an older one.
+// checkRoot returns an error unless a bbolt transaction has begun at the commit that m describes. If the disk has lost
+// the write of a meta page or of the root page, bbolt would otherwise silently continue from an older commit.
 func (m *manifest) checkRoot(transaction uint64, buckets *[bucketCount]*bbolt.Bucket) error {
 	if transaction != m.transaction || slices.Contains(buckets[:], nil) || seal(buckets[metaBucket].Sequence()) != m.seal {
 		return lostCommit(m.transaction)
@@ -101,7 +108,8 @@ func lostCommit(transaction uint64) error {
 	return fmt.Errorf("%w: it has lost its last commit, number %d", dbfile.ErrDamaged, transaction)
 }
 
-// appliedIndex returns the applied index if a record holds it.
+// appliedIndex decodes the applied raft index if the given record is the consistent_index of the meta bucket. For any
+// other record, found is false.
 func appliedIndex(bucket int, key, value []byte) (index uint64, found bool) {
 	if bucket != metaBucket || len(value) != 8 || !bytes.Equal(key, schema.MetaConsistentIndex) {
 		return 0, false
@@ -109,7 +117,7 @@ func appliedIndex(bucket int, key, value []byte) (index uint64, found bool) {
 	return binary.BigEndian.Uint64(value), true
 }
 
-// storedBucket is a bucket's entry in the root.
+// storedBucket is a bucket's entry in bbolt's root bucket.
 type storedBucket struct {
 	exists   bool
 	sequence uint64
@@ -127,11 +135,12 @@ func (w *walk) sums() (sums bucketSums) {
 	return sums
 }
 
-// verified reports whether the stored checksums vouch for all records.
+// verified reports whether the stored seal matches the records that the walk has read.
 func (w *walk) verified() bool { return w.seal().covers(new(w.sums())) }
 
-// checkSeal judges a finished walk. Records that differ from the seal are damage only if no other program can have
-// changed them: etcd, its tools and troupe before 0.5 leave the seal as they find it, or drop it when they copy.
+// checkSeal compares the records that a finished walk has read with the stored seal. A mismatch is corruption only if
+// no other program can have changed the records. etcd, etcd's tools and troupe before 0.5 do not maintain the seal:
+// they leave it unchanged when they write, or drop it when they copy the database.
 func (w *walk) checkSeal() error {
 	missing := slices.IndexFunc(w.buckets[:], func(b storedBucket) bool { return !b.exists })
 	if missing < 0 && w.verified() {
@@ -147,31 +156,34 @@ func (w *walk) checkSeal() error {
 	return w.compareSums(w.storedSums(), nil, chooseAll)
 }
 
-// storedSums returns the sums that the seal stands for. That of the meta bucket is not stored, so the result only tells
-// whether it differs.
+// storedSums returns the sums of the buckets from which the stored seal was computed. The meta bucket's sum is not
+// stored, because the seal takes its place. So storedSums returns the sum that the walk has found for the meta bucket
+// if the seal matches with that sum, and a deliberately different number otherwise.
 func (w *walk) storedSums() (stored bucketSums) {
 	for i, b := range w.buckets {
 		stored[i] = checksum.Sum(b.sequence)
 	}
 	stored[metaBucket] = w.sums()[metaBucket]
 	if !w.seal().covers(&stored) {
-		stored[metaBucket] = ^stored[metaBucket] // the other buckets do not explain the difference
+		// The other buckets cannot explain the mismatch, so make the meta bucket's sum differ.
+		stored[metaBucket] = ^stored[metaBucket]
 	}
 	return stored
 }
 
-// sealedIn reports whether a transaction has written the seal, or has confirmed it in its meta page.
+// sealedIn reports whether the given transaction has written the seal, or has confirmed the seal in its meta page.
 func (w *walk) sealedIn(transaction uint64) bool {
 	return w.seal().writtenIn(transaction) || w.seal() != 0 && w.meta.sealHoldsIn == transaction
 }
 
-// sealedLast reports whether the last change to the records was made by a program that seals them.
+// sealedLast reports whether the last program that changed the records maintains the seal, as troupe does and etcd does
+// not. Only in that case is a mismatch with the seal corruption.
 func (w *walk) sealedLast() (bool, error) {
 	last := w.meta.transaction
 	if w.sealedIn(last) {
 		return true, nil
 	}
-	if !w.buckets[metaBucket].exists { // no program deletes it
+	if !w.buckets[metaBucket].exists { // no program deletes the meta bucket, so any stored sum shows corruption
 		return slices.ContainsFunc(w.buckets[:], func(b storedBucket) bool { return b.sequence != 0 }), nil
 	}
 	older, valid, err := olderBoltMeta(w.pages, &w.meta)
@@ -179,21 +191,23 @@ func (w *walk) sealedLast() (bool, error) {
 		return false, err
 	}
 	if older.root == w.meta.root {
-		// A start has committed only a freelist. Every snapshot has two meta pages with one root too, but no list.
+		// The last commit has changed no record. If it has a freelist, it may be the commit in which troupe's start stores
+		// only that list. Every snapshot also has two meta pages with the same root, but has no freelist.
 		return w.meta.freelist != boltNoFreelist && w.sealedIn(last-1), nil
 	}
-	// A lost write of the root brings an old seal back. Another program would have kept that of the commit before.
+	// If the disk has lost the write of the root page, the last commit seems to have an old seal. Another program's commit
+	// would have kept the seal of the previous commit. So read that seal, and compare.
 	before := newWalk(w.pages, older, nil)
 	err = before.run(func(level []pageRef) ([]pageRef, error) {
 		return slices.DeleteFunc(level, func(r pageRef) bool { return r.parent.tree != rootTree }), nil
 	})
 	if errors.Is(err, dbfile.ErrDamaged) {
-		return false, nil // an interrupted commit has reused the pages
+		return false, nil // an interrupted later commit has reused the pages of the previous commit
 	}
 	return err == nil && before.sealedIn(last-1) && before.seal() != w.seal(), err
 }
 
-// manifest describes what a finished walk has read.
+// manifest returns the manifest of the commit that a finished walk has read.
 func (w *walk) manifest() *manifest {
 	m := &manifest{transaction: w.meta.transaction, seal: w.seal(), sums: w.sums(), index: w.index}
 	if !w.keepChecksums {

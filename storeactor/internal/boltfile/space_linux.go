@@ -9,12 +9,13 @@ import (
 
 const canAllocate = true
 
-// allocate gives a part of a file its disk space.
+// allocate allocates disk space for the given byte range of a file.
 func allocate(f *os.File, offset, bytes int64) error {
 	return unix.Fallocate(int(f.Fd()), 0, offset, bytes)
 }
 
-// memoryFile creates a file that takes no disk space, and memory only for the parts that are written.
+// memoryFile creates an anonymous file in memory. The file takes no disk space, and takes memory only for the parts
+// that are written.
 func memoryFile() (*os.File, error) {
 	const name = "snapshot"
 	fd, err := unix.MemfdCreate(name, unix.MFD_CLOEXEC)
@@ -24,8 +25,8 @@ func memoryFile() (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// freeBytes returns the free space on the file system of path, or math.MaxInt64 if that does not say. With asRoot it
-// includes what is kept for root.
+// freeBytes returns the free space on the file system of path, or math.MaxInt64 if the file system does not report it.
+// If asRoot is true, the result includes the blocks that are reserved for the user root.
 func freeBytes(path string, asRoot bool) int64 {
 	var fs unix.Statfs_t
 	if unix.Statfs(path, &fs) != nil || fs.Blocks == 0 {
@@ -38,8 +39,9 @@ func freeBytes(path string, asRoot bool) int64 {
 	return int64(min(blocks*uint64(fs.Bsize), math.MaxInt64))
 }
 
-// MayCompress reports whether the database takes clearly less disk space than its pages, or is on btrfs, which reports
-// the blocks of a file as they are before compression.
+// MayCompress reports whether the file system may be compressing the database. That is assumed if the file takes less
+// than 90 % of the database's size on the disk. It is always assumed on btrfs, which reports a file's blocks as they
+// are before compression.
 func (f *File) MayCompress() bool {
 	var fs unix.Statfs_t
 	if unix.Statfs(f.path, &fs) == nil && uint32(fs.Type) == unix.BTRFS_SUPER_MAGIC {

@@ -13,20 +13,22 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// scanGateRecords is how many records a scan reads between checks for revocation.
+// scanGateRecords is how many records a scan reads between two checks of whether its view has been revoked.
 const scanGateRecords = 256
 
-// view is one bbolt read transaction. Goroutines may share it: its meta page and mapped pages do not change, read-only
-// buckets cache nothing, and its statistics are atomic. Only the rollback must be exclusive, which the gate ensures.
+// view is one bbolt read transaction. Several goroutines may use it at once, although bbolt does not promise that: the
+// transaction's meta page and mapped pages do not change, read-only buckets cache nothing, and bbolt's statistics are
+// atomic. Only the rollback must not overlap with a read, and the embedded Gate ensures that.
 type view struct {
 	dbfile.Gate
 	tx         *bbolt.Tx
 	file       *os.File
 	of         *File
 	generation *generation
-	buckets    [bucketCount]*bbolt.Bucket // filled at open, only read afterwards
-	trees      [bucketCount]tree          // likewise
-	// manifest is what the view must hold. It is nil in a database that is only inspected, right after its check.
+	buckets    [bucketCount]*bbolt.Bucket // set when the view is opened, and read-only afterwards
+	trees      [bucketCount]tree          // set when the view is opened, and read-only afterwards
+	// manifest has the checksums against which the view's reads are checked. It is nil if the database was opened only for
+	// an inspection, right after all its pages were checked.
 	manifest *manifest
 }
 
@@ -44,7 +46,8 @@ func (f *File) openView() (*view, error) {
 	return v, f.noteDamage(err)
 }
 
-// beginView is openView for a caller that decides itself what follows from a failed read.
+// beginView opens a view. Unlike openView, it does not mark the database as failed after corruption or a failed read,
+// and leaves that decision to the caller.
 func (f *File) beginView() (*view, error) {
 	v := &view{of: f}
 	var g *generation
@@ -92,7 +95,8 @@ func (f *File) CutOff() { f.txs.CutOff() }
 // PrepareRemap implements dbfile.File.
 func (f *File) PrepareRemap() { f.txs.PrepareRemap() }
 
-// read calls access with the number of a bucket, if that exists, and keeps the view open meanwhile.
+// read calls access with the number of the named bucket, and keeps the view open during the call. If the bucket does
+// not exist, read returns nil without calling access.
 func (v *view) read(name proto.Bucket, access func(bucket int) error) error {
 	if !v.Enter() {
 		return cmp.Or(v.of.Damage(), dbfile.ErrViewCutOff)
@@ -122,7 +126,7 @@ func (v *view) Append(to []byte, name proto.Bucket, key []byte) (_ []byte, found
 	return to, found, err
 }
 
-// ValueSize implements dbfile.FileView. It reads no value, and so checks none.
+// ValueSize implements dbfile.FileView. It does not read the value, so it does not verify the value's checksum.
 func (v *view) ValueSize(name proto.Bucket, key []byte) (size int, found bool, err error) {
 	err = v.read(name, func(bucket int) error {
 		value, err := v.trees[bucket].get(key)
@@ -145,7 +149,7 @@ func (v *view) scan(bucket int, from, to []byte, f func(key, value []byte) bool)
 	var ahead readAhead
 	mapping := v.tx.DB().Info().Data
 	for key, value := c.seek(from); key != nil; key, value = c.next() {
-		// A long scan must not block CutOff.
+		// CutOff waits for this call, so a long scan has to notice that its view was revoked.
 		if n++; n%scanGateRecords == 0 && v.Ended() {
 			return dbfile.ErrViewCutOff
 		}

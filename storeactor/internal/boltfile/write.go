@@ -12,7 +12,8 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// editsMax bounds the edits that wait for the table of checksums, where they take a third of the memory.
+// editsMax is how many edits a write transaction collects before it applies them to its table of checksums. The limit
+// saves memory, because an entry of the table is only a third of the size of an edit.
 const editsMax = 32 << 10
 
 // Begin implements dbfile.File.
@@ -42,14 +43,15 @@ func (f *File) Begin() (dbfile.FileWrite, error) {
 		w.Rollback()
 		return nil, err
 	}
-	// Revisions only grow, so nothing is inserted into a page once it has been split, and it may be filled. That also
-	// holds for the pages that a compaction merges.
+	// The key bucket is ordered by revision, and revisions only grow. So no record is ever inserted into a page after that
+	// page has been split, and pages can be filled almost completely. The same holds for the pages that a compaction
+	// merges.
 	w.buckets[keyBucket].FillPercent = revisionFillPercent
 	w.deleter = deleter{ours: cursor{tree: &w.trees[keyBucket]}, theirs: w.buckets[keyBucket].Cursor()}
 	return w, nil
 }
 
-// lastManifest describes the last commit.
+// lastManifest returns the manifest of the last commit.
 func (f *File) lastManifest() *manifest {
 	f.txs.Lock()
 	defer f.txs.Unlock()
@@ -61,12 +63,13 @@ type writeTx struct {
 	file    *File
 	tx      *bbolt.Tx
 	buckets [bucketCount]*bbolt.Bucket
-	trees   [bucketCount]tree // as of the last commit
-	// manifest describes the coming commit, except for the edits to the key bucket.
+	trees   [bucketCount]tree // the buckets' trees at the last commit, without this transaction's changes
+	// manifest describes the commit that this transaction will make, except for the changes to the key bucket that are
+	// still waiting in edits.
 	manifest *manifest
 	edits    []checksum.Edit
 	written  bool
-	// deleter is that of the key bucket.
+	// deleter speeds up a series of deletions in the key bucket.
 	deleter deleter
 }
 
@@ -74,7 +77,7 @@ type writeTx struct {
 func (w *writeTx) Put(bucket proto.Bucket, key, value []byte) error {
 	edit := checksum.Edit{CRC: checksum.Of(key, value)}
 	if value == nil {
-		value = []byte{} // or bbolt's Get would not tell it from a missing record
+		value = []byte{} // with a nil value, bbolt's Get could not tell the record from a missing record
 	}
 	if err := w.change(bucket, key, edit, func(b *bbolt.Bucket) error { return b.Put(key, value) }); err != nil {
 		return fmt.Errorf("put %x into bucket %s: %w", key, bucket, err)
@@ -94,8 +97,10 @@ func (w *writeTx) Delete(bucket proto.Bucket, key []byte) error {
 	return nil
 }
 
-// change writes one record and accounts for it. Outside the key bucket it subtracts the old record as the file has it.
-// If that is damaged, the sum stays wrong, and the next check finds it.
+// change puts or deletes one record by calling write, and updates the checksums. For the key bucket, the checksum of
+// the replaced record comes from the table in memory. For any other bucket, change computes that checksum from the
+// record in the file. If that record is corrupt, the bucket's sum stays wrong, so the next check still finds the
+// corruption.
 func (w *writeTx) change(name proto.Bucket, key []byte, edit checksum.Edit, write func(*bbolt.Bucket) error) error {
 	bucket := bucketNumber(name)
 	if bucket < 0 {
@@ -114,7 +119,8 @@ func (w *writeTx) change(name proto.Bucket, key []byte, edit checksum.Edit, writ
 		} else if bucket == keyBucket {
 			w.deleter.ended = true
 		}
-		// bbolt changes no branch before the commit, so it takes this very path.
+		// Check the pages on the way to the key before bbolt follows them. bbolt changes no branch page before the commit, so
+		// it will take the same path.
 		if _, err := w.trees[bucket].get(key); err != nil {
 			return err
 		}
@@ -154,12 +160,13 @@ func (w *writeTx) applyEdits() {
 	w.edits = nil
 }
 
-// commit seals the transaction and commits it. An empty commit exists to release pages, so it must not fail on a full
-// disk or wait for a larger mapping. It therefore writes only a meta page.
+// commit stores the transaction's checksums and commits it. If the transaction has written nothing, commit writes only
+// a meta page. The purpose of such an empty commit is to release freed pages for reuse, so it must not fail on a full
+// disk or wait for bbolt to map a larger file.
 func (w *writeTx) commit() error {
 	f := w.file
 	if !w.written {
-		_ = w.tx.Rollback() // beginning it has released the pages
+		_ = w.tx.Rollback() // bbolt has already released the freed pages when the transaction began
 		return f.commitHeader(w.manifest)
 	}
 	w.applyEdits()
@@ -184,7 +191,7 @@ func (w *writeTx) Commit() (dbfile.CommitStats, error) {
 	db := w.file.generation.db
 	before := db.Stats().TxStats
 	if err := w.commit(); err != nil {
-		w.Rollback() // bbolt has not done that if it panicked
+		w.Rollback() // if bbolt has panicked, it has not rolled back
 		return dbfile.CommitStats{}, fmt.Errorf("commit to %s: %w", w.file.path, w.file.named(describeWriteError(err)))
 	}
 	w.file.txs.EndWrite()
@@ -198,24 +205,25 @@ func (w *writeTx) Commit() (dbfile.CommitStats, error) {
 	if err := w.file.measure(); err != nil {
 		return dbfile.CommitStats{}, fmt.Errorf("measure %s: %w", w.file.path, w.file.named(err))
 	}
-	// A commit that had to map the file again did so in steps of bbolt's choice; the bound moves with it.
+	// If the file has outgrown its mapping, bbolt has mapped it again with a size of its own choice. Update the size of
+	// the mapping that NeedsRemap compares with.
 	if total := w.file.Sizes().Total; total >= w.file.address {
 		w.file.address = mappedBytes(total + 1)
 	}
 	return stats, nil
 }
 
-// Rollback implements dbfile.FileWrite. If a stale page has led bbolt to free a page that it had just allocated, bbolt
-// panics here too, and keeps its write lock.
+// Rollback implements dbfile.FileWrite. A stale page can lead bbolt to free a page that it has just allocated. bbolt
+// then panics in the rollback too, and never releases its write lock. Rollback catches that panic and records it.
 func (w *writeTx) Rollback() {
 	g := w.file.generation
 	err := catchFaults(func() error {
-		_ = w.tx.Rollback() // it may have ended already
+		_ = w.tx.Rollback() // fails only if the transaction has ended already
 		return nil
 	}, g.explainFault)
 	if err != nil {
 		g.writeLocked.Store(true)
-		_ = w.file.noteDamage(err) // the caller has an error already
+		_ = w.file.noteDamage(err) // not returned, because the caller is already handling an error
 	}
 	w.file.txs.EndWrite()
 }

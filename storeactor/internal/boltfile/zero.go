@@ -5,9 +5,9 @@ import (
 	"os"
 )
 
-// ZeroFreePages overwrites the free pages of a database that nobody has open, so that the file has no deleted values.
-// It changes nothing unless the whole database passes its check. It does not sync and is not safe against a crash, so
-// it is only for a file that is still being made.
+// ZeroFreePages overwrites the free pages of a database with zeros, so that the file contains no deleted values. Nobody
+// may have the database open. The file stays unchanged unless the whole database passes its check. ZeroFreePages does
+// not sync and is not safe against a crash, so use it only on a file that is still being built.
 func ZeroFreePages(path string) (err error) {
 	f, err := os.OpenFile(path, os.O_RDWR, fileMode)
 	if err != nil {
@@ -18,8 +18,8 @@ func ZeroFreePages(path string) (err error) {
 	if err != nil {
 		return err
 	}
-	// The commit before the last one uses pages that are free now. So both meta pages get the last commit's root, as in
-	// bbolt's own copies.
+	// The older meta page refers to the previous commit, which uses pages that are about to be zeroed. So give both meta
+	// pages the root of the last commit, as bbolt does in its own copies.
 	older := w.meta
 	older.transaction--
 	for _, meta := range []boltMeta{older, w.meta} {
