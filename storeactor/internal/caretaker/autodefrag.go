@@ -8,33 +8,41 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// defragPlanner decides when this member defragments. It is pure.
+// defragPlanner decides whether and when this member defragments its database automatically. It is pure: it has no
+// clock and does no I/O.
 //
-// Whether: free pages alone say little. Each compaction frees many, and the writes until the next fill them again, so a
-// file that is copied then just grows back. Only what stayed unused through several compaction cycles is waste. Under
-// NOSPACE nothing is written and the file's size is the problem, so the present use counts.
+// Free pages alone are no reason to defragment. Each compaction frees many pages, and the writes until the next
+// compaction fill them again, so a defragmented file would just grow back. Only space that has stayed unused through
+// several compaction cycles counts as waste. The exception is the NOSPACE alarm. Nothing is written under that alarm,
+// and the file's size is the problem, so all space that is unused at present counts as waste.
 //
-// When: members take turns through the log (mvcc.DefragNotice). A member waits until it has seen no notice for
-// defragQuiet, and proposes one. It goes ahead if that is the only new notice once it is applied: the log has one
-// order, so of two rivals the second always sees the first. It then repeats the notice until it is done. A member that
-// crashes just falls silent. No clocks are compared, and nothing is stored.
+// Only one member should defragment at a time. Members coordinate through raft entries called notices
+// (mvcc.DefragNotice). A member waits until it has seen no notice for defragQuiet, and then proposes a notice as its
+// claim. When the claim has been applied, the member defragments only if the claim is the only new notice. Suppose that
+// m1 and m2 claim at the same time, and that m1's notice comes first in the log. Then m2 always sees two new notices,
+// and backs off.
+//
+// A member repeats its notice while it defragments. If the member crashes, its notices stop, and another member may
+// claim. So members compare no clocks, and store nothing.
 type defragPlanner struct {
-	percent  int64 // of the file that must be waste
-	bytesMin int64 // that must be waste
+	percent  int64 // the least waste that is worth a defragmentation, in percent of the file
+	bytesMin int64 // the least waste that is worth a defragmentation, in bytes
 
-	// peaks has the highest use in each of the last cycles, and then in the current one.
+	// peaks has the highest number of bytes in use during each of the last compaction cycles. Its last element is for the
+	// current cycle.
 	peaks      []int64
 	cycleStart time.Duration
 	compacted  proto.Revision
 
 	notices   uint64
-	noticedAt time.Duration // when notices last changed
+	noticedAt time.Duration // when the count of notices last changed
 	phase     defragPhase
-	before    uint64        // notices when the claim was proposed
-	claimedAt time.Duration // and the time
-	renewAt   time.Duration // of the next notice while running
+	before    uint64        // the count of notices when this member proposed its claim
+	claimedAt time.Duration // when this member proposed its claim
+	renewAt   time.Duration // when a running defragmentation must repeat its notice
 
-	// No attempt begins before again. backoff is the pause after the last failure, 0 after a success.
+	// again is the earliest time for the next attempt. backoff is the pause that followed the last failure, or 0 after a
+	// success.
 	again, backoff time.Duration
 }
 
@@ -42,34 +50,34 @@ type defragPhase uint8
 
 const (
 	defragIdle     defragPhase = iota
-	defragClaiming             // the first notice is proposed
-	defragClaimed              // and applied
+	defragClaiming             // this member has proposed its first notice
+	defragClaimed              // that notice has been applied
 	defragRunning
 )
 
-// defragFacts are what the planner looks at.
+// defragFacts is the input from which defragPlanner decides.
 type defragFacts struct {
-	total, used int64 // bytes of the file, and those of them that hold data or soon will
+	total, used int64 // the file's size, and the bytes that are in use or about to be written
 	compacted   proto.Revision
-	// settling reports that the sizes are about to change: a compaction or another defragmentation is under way.
+	// settling is true if the sizes are about to change, because a compaction or another defragmentation is under way.
 	settling bool
-	noSpace  bool // any member's NOSPACE alarm is raised
+	noSpace  bool // some member has a NOSPACE alarm
 	notices  uint64
-	// rank is this member's position among the members.
+	// rank is this member's index in the member list, and members is the length of that list.
 	rank, members int
 	// diskFree returns the free space on the database's disk.
 	diskFree func() int64
 }
 
-// defragStep is what the shell has to do.
+// defragStep is the action that defragPlanner asks the caretaker actor to take.
 type defragStep uint8
 
 const (
 	defragNothing defragStep = iota
-	defragClaim              // propose a notice, and call claimed with the result
-	defragStart              // defragment, and call finished with the result
-	defragRenew              // propose a notice
-	defragNoDisk             // report that the disk is too full
+	defragClaim              // propose a notice, and pass the result to defragPlanner.claimed
+	defragStart              // defragment, and pass the result to defragPlanner.finished
+	defragRenew              // propose another notice, because the defragmentation is still running
+	defragNoDisk             // report that the disk has no space for a defragmentation
 )
 
 func newDefragPlanner(percent int, quota int64, f *defragFacts) *defragPlanner {
@@ -82,7 +90,7 @@ func newDefragPlanner(percent int, quota int64, f *defragFacts) *defragPlanner {
 	return p
 }
 
-// nextStep returns the next step.
+// nextStep records the current facts, and returns what the caretaker has to do now.
 func (p *defragPlanner) nextStep(now time.Duration, f *defragFacts) defragStep {
 	p.observe(now, f)
 	switch p.phase {
@@ -96,7 +104,8 @@ func (p *defragPlanner) nextStep(now time.Duration, f *defragFacts) defragStep {
 		return defragRenew
 	case defragClaimed:
 		p.phase = defragIdle
-		// If the claim took long to come back, the others may have stopped waiting for it.
+		// Give up if another member's notice was applied too, or if defragmenting is no longer worthwhile. Also give up if
+		// the claim took long to be applied, because the other members may have stopped waiting for this member.
 		if f.notices != p.before+1 || now-p.claimedAt > defragQuiet/2 || !p.worthwhile(f) {
 			return defragNothing
 		}
@@ -122,8 +131,9 @@ func (p *defragPlanner) start(now time.Duration) defragStep {
 	return defragStart
 }
 
-// observe records the use and the notices. A cycle ends with a compaction. Compactions in quick succession count as
-// one, and a store that is not compacted has cycles too.
+// observe records the bytes in use and the count of notices, and starts a new cycle when the current cycle has ended. A
+// cycle normally ends with a compaction. It lasts at least defragCycleMin, so compactions in quick succession count as
+// one. It lasts at most defragCycleMax, so a store that is never compacted has cycles too.
 func (p *defragPlanner) observe(now time.Duration, f *defragFacts) {
 	if f.notices != p.notices {
 		p.notices, p.noticedAt = f.notices, now
@@ -139,7 +149,7 @@ func (p *defragPlanner) observe(now time.Duration, f *defragFacts) {
 	*current = max(*current, f.used)
 }
 
-// peak is the highest use in the cycles that count.
+// peak returns the highest number of bytes in use during the current cycle and the remembered cycles before it.
 func (p *defragPlanner) peak() int64 { return slices.Max(p.peaks) }
 
 func (p *defragPlanner) worthwhile(f *defragFacts) bool {
@@ -152,10 +162,11 @@ func (p *defragPlanner) worthwhile(f *defragFacts) bool {
 	return waste >= p.bytesMin && waste*100 >= f.total*percent
 }
 
-// diskNeeded is the free space for a copy of so many bytes, for its growth while it is made, and for the WAL.
+// diskNeeded returns the free disk space that is needed to defragment a database with used bytes in use. The amount
+// covers the copy, the copy's growth while it is being made, and the WAL.
 func diskNeeded(used int64) int64 { return used + used/4 + dbfile.HeadroomBytes }
 
-// claimed takes the result of defragClaim.
+// claimed records the result of the step defragClaim. applied is true if the proposed notice was applied.
 func (p *defragPlanner) claimed(now time.Duration, applied bool) {
 	p.phase, p.noticedAt = defragIdle, now
 	if applied {
@@ -163,7 +174,7 @@ func (p *defragPlanner) claimed(now time.Duration, applied bool) {
 	}
 }
 
-// finished takes the result of defragStart.
+// finished records the result of the step defragStart, and sets the pause before the next attempt.
 func (p *defragPlanner) finished(now time.Duration, ok bool) {
 	p.phase, p.backoff = defragIdle, min(max(2*p.backoff, defragPauseMin), defragPauseMax)
 	if ok {

@@ -15,16 +15,17 @@ import (
 )
 
 type (
-	// defragNoticed is the result of a claim. Told in raft's or the store's turn.
+	// defragNoticed reports the result of proposing the notice with which this member claims a defragmentation. The raft
+	// actor or the store actor sends it.
 	defragNoticed struct{ err error }
-	// defragmented is the result of an automatic defragmentation. Told in the store's or the backend's turn.
+	// defragmented reports the result of an automatic defragmentation. The store actor or the backend actor sends it.
 	defragmented struct{ err error }
 )
 
 func (defragNoticed) careMessage() {}
 func (defragmented) careMessage()  {}
 
-// Values of the label result.
+// The values of the label "result" of troupe_store_auto_defragmentations_total.
 const (
 	resultDone   = "done"
 	resultFailed = "failed"
@@ -63,7 +64,7 @@ func (c *caretaker) defragFacts() *defragFacts {
 	return f
 }
 
-// defragment does what the planner asks for.
+// defragment asks the defragPlanner for the next step, and executes that step.
 func (c *caretaker) defragment(self actors.Self[careMessage]) {
 	if c.planner == nil {
 		return
@@ -77,7 +78,7 @@ func (c *caretaker) defragment(self actors.Self[careMessage]) {
 			c.noticed(self, err)
 		}
 	case defragRenew:
-		// The next one follows before the others give up waiting.
+		// A failure is ignored, because the next notice follows before the other members stop waiting.
 		_ = c.cfg.Proposer.ProposeTo(mvcc.DefragNotice(), actors.ReplyTo(func(*proto.Result, error) {}))
 	case defragStart:
 		c.describeWaste(c.cfg.Logger.Info(), f).Msg("starting auto defragmentation")

@@ -1,6 +1,8 @@
-// Package caretaker is the actor that compacts and defragments automatically, warns before the quota is reached, and
-// ends the NOSPACE alarm when there is space again. It reads the published state on a timer and acts through the log.
-// The decisions are made by three pure cores: autoCompactor, defragPlanner and quotaWatch.
+// Package caretaker is the store's maintenance actor. It compacts and defragments automatically, warns before the
+// database reaches its quota, and disarms the NOSPACE alarm when there is space again. The actor reads the store's
+// published state on a timer, and acts by proposing raft entries. Three pure types make the decisions: autoCompactor,
+// defragPlanner and quotaWatch.
 //
-// It also notes when each revision was reached, for people who ask when a key changed: see timeRecorder.
+// The actor also records when the cluster reached each revision, so that users can find out when a key changed. See
+// timeRecorder.
 package caretaker

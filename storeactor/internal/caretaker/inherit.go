@@ -8,22 +8,24 @@ import (
 	"troupe/proto"
 )
 
-// A member that starts has no notes of times. A file could not keep them: the monotonic clock begins anew at a boot,
-// and the wall clock may step then. So the member asks its peers, whose ages depend on neither.
+// A member that has just started has no records of when revisions were reached, so it asks its peers for their records.
+// Keeping the records in a file would not work, because the monotonic clock restarts at each boot, and the wall clock
+// may jump at a boot. A peer sends ages instead of times, and ages depend on neither of this member's clocks.
 //
-// It asks each of them, because one may run etcd, or have just restarted itself.
+// The member asks every peer, because a peer may run etcd, or may have just restarted too.
 const (
 	inheritAttemptsMax = 5
 	inheritPause       = 2 * time.Second
 )
 
 type (
-	// askForTimes is sent by InheritTimes, and by the timer after a failed attempt.
+	// askForTimes makes the caretaker request a peer's revision times. InheritTimes sends it, and a timer sends it again
+	// after a failed attempt.
 	askForTimes struct {
 		peer     proto.MemberID
 		failures int
 	}
-	// timesAnswered ends the job that askForTimes began.
+	// timesAnswered is the result of the job that askForTimes has started.
 	timesAnswered struct {
 		question        askForTimes
 		notes           []*proto.RevisionNote
@@ -35,9 +37,11 @@ type (
 func (askForTimes) careMessage()   {}
 func (timesAnswered) careMessage() {}
 
-// InheritTimes adds a peer's notes from before this member's first. It does not wait, and needs CareConfig.PeerTimes.
+// InheritTimes makes the caretaker fetch a peer's revision times, and add those that precede this member's own first
+// record. It does not wait for the result. CareConfig.PeerTimes must be set.
 func (c *Caretaker) InheritTimes(peer proto.MemberID) {
-	_ = c.ref.Tell(actors.Normal, askForTimes{peer: peer}) // without it, times are only less exact
+	// If the message is dropped, the times of revisions are only less precise.
+	_ = c.ref.Tell(actors.Normal, askForTimes{peer: peer})
 }
 
 func (c *caretaker) askForTimes(self actors.Self[careMessage], m askForTimes) {

@@ -9,15 +9,17 @@ import (
 	"troupe/proto"
 )
 
-// RetentionFile keeps the ages of revisions across restarts. Jobs call its methods, one at a time.
+// RetentionFile is the file that keeps the ages of revisions across restarts, for automatic compaction by time. The
+// caretaker's jobs call its methods, one call at a time.
 type RetentionFile interface {
-	// Read returns nothing for a file that does not exist.
+	// Read returns the file's content. If the file does not exist, Read returns no content and no error.
 	Read() ([]byte, error)
 	// Write overwrites the beginning of the file.
 	Write(content []byte) error
 }
 
-// marksStored is the report of a job that has read or written the file. The marks are valid also with an error.
+// marksStored is the result of a job that has read or written the RetentionFile. The field marks is valid even if err
+// is not nil.
 type marksStored struct {
 	marks marks
 	err   error
@@ -25,16 +27,17 @@ type marksStored struct {
 
 func (marksStored) careMessage() {}
 
-// markJobs is the state of those jobs.
+// markJobs is the state of the jobs that read and write the RetentionFile.
 type markJobs struct {
-	// startRevision is the store's revision before any client could write.
+	// startRevision is the store's revision at the member's start, before any client could write.
 	startRevision proto.Revision
-	idle          bool // the file is in use, and no job runs
+	idle          bool // a RetentionFile is in use, and no job is reading or writing it
 	due           time.Duration
 	failing       bool
 }
 
-// loadMarks reads the marks of earlier runs, and keeps those that fit the database.
+// loadMarks starts a job that reads the marks (revisions with their ages) that were saved before the member's restart.
+// The job keeps only the marks that match the database.
 func (c *caretaker) loadMarks(self actors.Self[careMessage]) {
 	file := c.cfg.RetentionFile
 	if file == nil || c.cfg.Retention.Period <= 0 {
@@ -56,10 +59,11 @@ func (c *caretaker) loadMarks(self actors.Self[careMessage]) {
 	}})
 }
 
-// saveMarks marks the current revision and writes the file, when that is due.
+// saveMarks starts a job that adds a mark for the current revision and writes the RetentionFile. It does nothing until
+// the next write is due.
 func (c *caretaker) saveMarks(self actors.Self[careMessage]) {
 	revision := c.store.State().Revision
-	now := c.now(self) // after the revision, so that the mark is not too old
+	now := c.now(self) // read after the revision, so that the revision never seems older than it is
 	if !c.marking.idle || now < c.marking.due {
 		return
 	}
@@ -73,7 +77,8 @@ func (c *caretaker) saveMarks(self actors.Self[careMessage]) {
 			list = list.with(mark{revision, checksum, now}, cfg.Retention.Period)
 		}
 		if ctx.Err() != nil {
-			return marksStored{list, ctx.Err()} // the data directory may be somebody else's by now
+			// The caretaker is stopping, and the data directory may already have another owner, so do not write.
+			return marksStored{list, ctx.Err()}
 		}
 		return marksStored{list, cfg.RetentionFile.Write(list.encode(now))}
 	}})

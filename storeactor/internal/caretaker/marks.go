@@ -11,27 +11,30 @@ import (
 	"troupe/proto"
 )
 
-// mark says that the store had reached a revision by some moment. A member keeps its marks in a file, or one that
-// restarts more often than its retention would never compact.
+// mark records that the store had reached a revision by a certain time. Automatic compaction by time uses marks to find
+// the revisions that are older than the retention period. A member saves its marks in a file, because a member that
+// restarts more often than once per period would otherwise never compact.
 //
-// A wrong mark would compact too much, so the file relies on nothing outside it:
+// A wrong mark would make the member compact too much, so the file does not rely on anything outside itself:
 //
-//   - It holds ages, not dates, and only the time in which the member runs adds to them. A clock that is wrong at a
-//     start does no harm.
-//   - A mark counts only if the database has the same record at its revision. So a file that has outlived a restore
-//     says nothing about the revisions that are written anew.
+//   - The file contains ages instead of dates, and an age grows only while the member runs. So a clock that is wrong at
+//     a start does no harm.
+//   - A mark is used only if the database has the same record at the mark's revision. So if the file is left over from
+//     before a restore, its marks do not apply to revisions that the restored cluster has written anew.
 type mark struct {
 	revision proto.Revision
-	// checksum is that of the revision's first record.
+	// checksum is the checksum of the revision's first record.
 	checksum uint32
-	// at is the time since this start. It is negative for the mark of an earlier run.
+	// at is the time of the mark, measured from the member's current start. It is negative for a mark from before that
+	// start.
 	at time.Duration
 }
 
-// marks are in the order of time.
+// marks is a list of marks, oldest first.
 type marks []mark
 
-// reachedBy returns the newest revision that is known to have been reached by a moment, or 0.
+// reachedBy returns the newest revision that the store is known to have reached by the given time, or 0 if no mark is
+// that old.
 func (list marks) reachedBy(moment time.Duration) (revision proto.Revision) {
 	for _, m := range list {
 		if m.at <= moment {
@@ -41,7 +44,8 @@ func (list marks) reachedBy(moment time.Duration) (revision proto.Revision) {
 	return revision
 }
 
-// with adds a mark, unless it is close to the last one. Of those that are older than the period, one is kept.
+// with returns the list with next appended. It leaves next out if the last mark has the same revision, or is less than
+// period/marksPerPeriod older. Of the marks that are older than period, it keeps only the newest.
 func (list marks) with(next mark, period time.Duration) marks {
 	for len(list) > 1 && next.at-list[1].at >= period {
 		list = list[1:]
@@ -55,8 +59,9 @@ func (list marks) with(next mark, period time.Duration) marks {
 	return append(list, next)
 }
 
-// The file is one line: a CRC-32 of the rest, and for each mark its revision, its checksum and its age in milliseconds.
-// Whatever follows the line is ignored, so that it can be overwritten in place.
+// markFormat is the format of one mark in the retention file: the revision, the checksum and the age in milliseconds.
+// The file consists of one line, which has a CRC-32 of the rest of the line, followed by the marks. Anything after that
+// line is ignored, so the file can be overwritten in place with a shorter line.
 const markFormat = "%d:%x:%d"
 
 var errMarksDamaged = errors.New("the file is damaged")

@@ -7,36 +7,42 @@ import (
 	"troupe/proto"
 )
 
-// instant is a reading of both clocks, as the time since the caretaker's start.
+// instant is a reading of the monotonic clock and of the wall clock, each as the time since the caretaker's start.
 type instant struct{ monotonic, wall time.Duration }
 
 func instantOf(now, began time.Time) instant {
 	return instant{monotonic: now.Sub(began), wall: now.Round(0).Sub(began.Round(0))}
 }
 
-// mayHaveSleptSince reports whether the wall clock has run ahead of the monotonic one. The latter stands still while a
-// machine is suspended, which makes all earlier notes look too young. A clock that was set forward looks the same.
+// mayHaveSleptSince reports whether the machine may have been suspended between earlier and i. The sign of a suspension
+// is that the wall clock has advanced further than the monotonic clock, which stands still while the machine is
+// suspended. All earlier notes then seem younger than they are. A wall clock that was set forward gives the same
+// result.
 func (i instant) mayHaveSleptSince(earlier instant) bool {
 	return (i.wall-earlier.wall)-(i.monotonic-earlier.monotonic) > clockStepMax
 }
 
-// timeNote says that a revision existed at the monotonic time reached, and that no later one existed at current.
+// timeNote records two facts about a revision, as times of the monotonic clock. The revision already existed at the
+// time reached. No later revision existed yet at the time current.
 type timeNote struct {
 	revision         proto.Revision
 	reached, current time.Duration
 }
 
-// timeline has the notes from which clients tell the time of a change. A note is true by itself, so dropping one only
-// makes times less exact. The slices are never overwritten, so a copy may be read while the original grows.
+// timeline is the series of notes from which clients estimate when a revision was written. Each note is true
+// independently of the others, so dropping a note only makes the estimates less precise. The elements of the slices are
+// never overwritten, so other goroutines may read a copy of a timeline while the original grows.
 type timeline struct {
-	// old, recent and last follow each other. An idle cluster only updates last, whose revision is 0 at first.
+	// old, recent and last together are all notes, oldest first. While the cluster is idle, only last is updated. The
+	// revision of last is 0 if there is no note yet.
 	old, recent []timeNote
 	last        timeNote
-	// checked is when the clocks were last compared.
+	// checked is when the wall clock was last compared with the monotonic clock.
 	checked instant
 }
 
-// checkClocks forgets the notes if their ages can no longer be trusted.
+// checkClocks drops all notes if the machine may have been suspended since the last check, because the notes' ages
+// would then be wrong.
 func (t *timeline) checkClocks(now instant) {
 	if now.mayHaveSleptSince(t.checked) {
 		*t = timeline{}
@@ -44,19 +50,21 @@ func (t *timeline) checkClocks(now instant) {
 	t.checked = now
 }
 
-// add notes the revision that a linearizable read has found.
+// add records the revision that a linearizable read has returned. began and ended are the start and the end of that
+// read.
 func (t *timeline) add(revision proto.Revision, began, ended instant) {
 	t.checkClocks(ended)
 	if ended.mayHaveSleptSince(began) {
 		return
 	}
-	if revision < t.last.revision { // a peer's notes have overtaken this read
+	if revision < t.last.revision { // notes inherited from a peer during the read already have later revisions
 		t.replace(slices.DeleteFunc(t.notes(), func(note timeNote) bool { return note.revision > revision }))
 	}
 	t.push(timeNote{revision: revision, reached: ended.monotonic, current: began.monotonic})
 }
 
-// inherit extends the notes backwards by those of a peer, which has taken its ages between asked and answered.
+// inherit adds a peer's notes for the revisions up to this member's oldest note. The peer has measured the notes' ages
+// at some time between asked and answered.
 func (t *timeline) inherit(ages []*proto.RevisionNote, asked, answered instant) {
 	t.checkClocks(answered)
 	if answered.mayHaveSleptSince(asked) {
@@ -84,7 +92,8 @@ func (t *timeline) notes() []timeNote {
 	return slices.Concat(t.old, t.recent, []timeNote{t.last})
 }
 
-// replace thins the notes as if they had been taken here, so no number of restarts makes the timeline longer.
+// replace replaces all notes of the timeline. It thins the new notes in the same way as notes that this member takes
+// itself, so the timeline stays bounded however often members restart and inherit each other's notes.
 func (t *timeline) replace(notes []timeNote) {
 	*t = timeline{checked: t.checked}
 	for _, note := range notes {
@@ -92,7 +101,8 @@ func (t *timeline) replace(notes []timeNote) {
 	}
 }
 
-// push appends a note. Of two for one revision, it keeps the tighter bounds.
+// push appends a note. If the last note is for the same revision, push merges the two notes, and keeps the tighter of
+// each bound.
 func (t *timeline) push(note timeNote) {
 	if note.revision == t.last.revision {
 		t.last.reached = min(t.last.reached, note.reached)
@@ -119,7 +129,8 @@ func (t *timeline) keepAsOld(note timeNote) {
 	}
 }
 
-// ages returns the notes for a client. Each age is rounded in the direction in which it stays true.
+// ages returns the notes in the form in which clients get them, as ages in milliseconds. It rounds each minimum age
+// down and each maximum age up, so that both bounds stay true.
 func (t *timeline) ages(now instant) []*proto.RevisionNote {
 	if t.last.revision == 0 || now.mayHaveSleptSince(t.checked) {
 		return nil

@@ -8,24 +8,25 @@ import (
 	"troupe/proto"
 )
 
-// timeRecorder notes each second which revision the cluster has, because neither the log nor the database holds times.
+// timeRecorder records the cluster's current revision every second, because neither the raft log nor the database
+// contains the time of a change. Every member records, because users ask for times after an outage, in which the leader
+// may have died.
 //
-// Every member does so, since people ask for times after an outage, in which the leader may have died.
+// Recording the local store's revision would give wrong times. Suppose that m1 is frozen at revision 10, that m2 and m3
+// write revision 11, and that m1 resumes a minute later. If m1 then recorded revision 10 as current, revision 11 would
+// seem a minute younger than it is. The same would happen on a member that is partitioned, or has unapplied entries.
 //
-// The store's revision alone would give wrong times. Say that m1 is frozen at revision 10, the others write revision
-// 11, and m1 wakes a minute later. If it noted revision 10 now, revision 11 would seem a minute younger than it is. The
-// same goes for a member that is cut off, or has unapplied entries.
-//
-// So each note is a linearizable read: take the time, get a read index from a quorum, wait until the store has applied
-// it, take the revision, and take the time again. A delay at any step only moves the two times further apart.
+// So each record comes from a linearizable read. The recorder reads the clock, gets a read index from a quorum, waits
+// until the store has applied that index, reads the store's revision, and reads the clock again. A delay at any step
+// only moves the two clock readings further apart, which makes the record less precise but not wrong.
 type timeRecorder struct {
 	clock actors.Clock
 	began time.Time
-	// published is a copy of line for request handlers.
+	// published is a copy of the field line, which request handlers may read.
 	published atomic.Pointer[timeline]
 
 	line timeline
-	// step, asked and index describe the latest read.
+	// step, asked and index describe the latest linearizable read: how far it has come, when it began, and its read index.
 	step  readStep
 	asked instant
 	index proto.Index
@@ -39,7 +40,8 @@ const (
 	readAwaitsApply
 )
 
-// indexConfirmed answers CareConfig.ReadIndex. Told in raft's turn, or in the caretaker's own on a sole voter.
+// indexConfirmed is the result of CareConfig.ReadIndex. The raft actor sends it. On the only voter of a cluster, the
+// caretaker sends it to itself during that call.
 type indexConfirmed struct {
 	index proto.Index
 	err   error
@@ -60,13 +62,15 @@ func (r *timeRecorder) publish() {
 	r.published.Store(&line)
 }
 
-// RevisionTimes returns what the caretaker has noted or inherited. It does not wait.
+// RevisionTimes returns the ages of revisions that the caretaker has recorded itself or has fetched from peers. It does
+// not block.
 func (c *Caretaker) RevisionTimes() []*proto.RevisionNote {
 	line := c.times.published.Load()
 	return line.ages(c.times.now())
 }
 
-// noteTime ends a read that had to wait for the store, and begins the next one if it is due.
+// noteTime finishes a linearizable read that was waiting for the store to apply its index, and begins the next read if
+// that is due.
 func (c *caretaker) noteTime(self actors.Self[careMessage]) {
 	if c.cfg.ReadIndex == nil {
 		return
