@@ -2,13 +2,15 @@ package checksum
 
 import "slices"
 
-// Builder collects runs of adjacent records for Merge. The zero value is ready.
+// Builder collects the checksums of records, from which Merge makes a Table. The records are added in runs, and the
+// records of one run are adjacent in the key bucket. The zero value is ready to use.
 type Builder struct {
 	chunks []chunk
-	open   chunk // its entries are a buffer that the next chunk reuses
+	open   chunk // the chunk being filled; its entries slice is reused for the next chunk
 }
 
-// Add appends the record that directly follows the previous one, or begins a run.
+// Add appends the checksum of a record. The record must directly follow the previously added record, unless it is the
+// first of a run.
 func (b *Builder) Add(p Position, crc CRC) {
 	offset, fits := b.open.offsetOf(p)
 	if n := len(b.open.entries); n == 0 || n == chunkEntriesMax || !fits {
@@ -19,7 +21,7 @@ func (b *Builder) Add(p Position, crc CRC) {
 	b.open.entries = append(b.open.entries, newEntry(offset, crc))
 }
 
-// EndRun says that the next record may lie anywhere.
+// EndRun ends the current run of adjacent records, so the next record that is added may have any position.
 func (b *Builder) EndRun() {
 	if len(b.open.entries) > 0 {
 		b.chunks = append(b.chunks, chunk{first: b.open.first, entries: slices.Clone(b.open.entries)})
@@ -27,7 +29,8 @@ func (b *Builder) EndRun() {
 	}
 }
 
-// addChunk shares a chunk, unless it fits into the open one. Otherwise deletions would leave ever smaller chunks.
+// addChunk appends the records of c. If they all fit into the open chunk, it copies them there, because deletions would
+// otherwise leave ever smaller chunks. If they do not fit, the new table shares c with the old table.
 func (b *Builder) addChunk(c *chunk) {
 	if n := len(b.open.entries); n > 0 && n+len(c.entries) <= chunkEntriesMax {
 		if _, fits := b.open.offsetOf(c.position(len(c.entries) - 1)); fits {
@@ -50,7 +53,7 @@ func (b *Builder) table() *Table {
 	return &Table{chunks: b.chunks}
 }
 
-// Merge makes a table of runs that do not overlap, and empties the builders.
+// Merge makes one table from the runs of all builders, and empties the builders. The runs must not overlap.
 func Merge(parts ...*Builder) *Table {
 	var runs []chunk
 	for _, part := range parts {
@@ -61,20 +64,20 @@ func Merge(parts ...*Builder) *Table {
 	var b Builder
 	for i := range runs {
 		b.addEntries(&runs[i])
-		runs[i] = chunk{} // or the table would be in memory twice
+		runs[i] = chunk{} // free each run at once, or the whole table would be in memory twice
 	}
 	return b.table()
 }
 
-// Edit stores or deletes one record.
+// Edit is a change to a Table. It stores or deletes the checksum of one record.
 type Edit struct {
 	Position Position
 	CRC      CRC
 	Delete   bool
 }
 
-// With returns the table after the edits, and what they add to its Sum. Of several edits at one position the last
-// counts. It reorders the slice.
+// With returns a new table that is t with the edits applied, and the amount that the edits add to the Sum of the
+// table's records. If several edits have the same position, the last of them counts. With may reorder the slice edits.
 func (t *Table) With(edits []Edit) (edited *Table, added Sum) {
 	if len(edits) == 0 {
 		return t, 0
@@ -83,7 +86,8 @@ func (t *Table) With(edits []Edit) (edited *Table, added Sum) {
 	if !slices.IsSortedFunc(edits, byPosition) {
 		slices.SortStableFunc(edits, byPosition)
 	}
-	// The chunk before the first edit is rewritten too, so that the steps of a compaction join what they leave.
+	// Also rewrite the chunk before the first edited chunk. A compaction deletes in several steps, and this joins the
+	// small chunk that the previous step has left with the records that this step leaves.
 	untouched := max(0, chunkOf(t.chunks, edits[0].Position)-1)
 	e := editor{edits: edits}
 	e.open.entries = make([]entry, 0, chunkEntriesMax)
@@ -110,7 +114,8 @@ type editor struct {
 	added Sum
 }
 
-// rewrite adds the records of a chunk that no edit replaces, and the edits before them.
+// rewrite adds the records of c to the new table, except for those that an edit replaces or deletes. It also applies
+// all edits up to the last record of c, in order.
 func (e *editor) rewrite(c *chunk) {
 	for i := range c.entries {
 		p := c.position(i)

@@ -1,4 +1,5 @@
-// Package checksum computes the checksums of a database's records, and keeps those of the key bucket in memory.
+// Package checksum computes the checksums of a database's records. Its Table keeps the checksums of all records of the
+// key bucket in memory.
 package checksum
 
 import (
@@ -16,18 +17,20 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // CRC is the checksum of one record.
 type CRC uint32
 
-// Of returns a record's checksum. It includes the key's length, or moving the border to the value would go unnoticed.
-// Stored sums depend on it, so it must never change.
+// Of returns the checksum of a record. The checksum covers the length of the key, so that key "ab" with value "c"
+// differs from key "a" with value "bc". Databases store sums of these checksums, so the computation must never change.
 func Of(key, value []byte) CRC {
 	ofKey := crc32.Update(uint32(len(key)), castagnoli, key)
 	return CRC(crc32.Update(ofKey, castagnoli, value))
 }
 
-// Sum is the checksum of a set of records: the sum of their terms. A commit updates it without reading other records.
+// Sum is the checksum of a set of records: the sum of CRC.Term over all of them. A commit can therefore update a Sum
+// without reading the records that it does not change.
 type Sum uint64
 
-// Term returns what a record adds to a Sum. A CRC is linear, so without the scrambling the same flipped bit in two
-// records could cancel out. Stored sums depend on it, so it must never change.
+// Term returns the number that a record with the checksum c adds to a Sum. Term scrambles the CRC, because a CRC is
+// linear, so the same flipped bit in two records could otherwise cancel out in the sum. Databases store these sums, so
+// the computation must never change.
 func (c CRC) Term() Sum {
 	const odd = 0x9e3779b97f4a7c15
 	term := (Sum(c) + 1) * odd
@@ -35,14 +38,15 @@ func (c CRC) Term() Sum {
 	return term * odd
 }
 
-// Position is a key of the key bucket as two numbers, which are ordered as the keys are.
+// Position is a key of the key bucket (a revision), decoded into two numbers. Positions sort in the same order as the
+// keys.
 type Position struct {
 	main uint64
 	// minor is twice the sub revision, plus one for a tombstone.
 	minor uint64
 }
 
-// PositionOf reports false for a key that is no revision.
+// PositionOf decodes a key of the key bucket. It returns false if the key is not a revision.
 func PositionOf(key []byte) (Position, bool) {
 	v, tombstone, ok := schema.ParseVersionKey(key)
 	p := Position{main: uint64(v.Main), minor: 2 * uint64(v.Sub)}
@@ -55,7 +59,7 @@ func PositionOf(key []byte) (Position, bool) {
 // Revision returns the main revision.
 func (p Position) Revision() proto.Revision { return proto.Revision(p.main) }
 
-// Before reports whether the position's key sorts before the given bytes, which need not be a revision.
+// Before reports whether the encoded key of p sorts before key, which need not be a valid revision.
 func (p Position) Before(key []byte) bool {
 	var buffer [schema.TombstoneKeyBytes]byte
 	own := schema.AppendVersionKey(buffer[:0], proto.Version{Main: p.Revision(), Sub: proto.SubRevision(p.minor / 2)})
@@ -76,9 +80,10 @@ func (p Position) compare(q Position) int {
 	return cmp.Compare(p.minor, q.minor)
 }
 
-// IsTerm reports whether a sum is that of a single record. Only one in 2^32 numbers is.
+// IsTerm reports whether s could be the Sum of a single record, that is, the Term of some CRC. Only one in 2^32 numbers
+// is such a term.
 func (s Sum) IsTerm() bool {
-	const inverse = 0xf1de83e19937733d // of Term's factor
+	const inverse = 0xf1de83e19937733d // the multiplicative inverse of the factor in Term, modulo 2^64
 	s *= inverse
 	s ^= s >> 32
 	return s*inverse-1 <= math.MaxUint32

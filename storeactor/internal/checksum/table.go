@@ -6,8 +6,9 @@ import (
 	"sort"
 )
 
-// Table holds the checksum of each record of the key bucket, in the order of the keys. It therefore also tells which
-// records a lookup or a scan must find. It is immutable, and the tables of successive commits share most chunks.
+// Table holds the checksum of each record of the key bucket, in key order. So a reader can also use it to check that a
+// lookup or a scan has found every record that should exist. A Table is immutable, and the tables of successive commits
+// share most of their chunks.
 type Table struct{ chunks []chunk }
 
 // chunk is a run of records whose positions are close to each other. It is never empty.
@@ -16,10 +17,11 @@ type chunk struct {
 	entries []entry
 }
 
-// entry is a record's offset in its chunk (3 bytes), and its CRC (4 bytes).
+// entry is one record of a chunk. It has 3 bytes for the record's position relative to the chunk's first position (see
+// offsetOf), and 4 bytes for the record's CRC.
 type entry [7]byte
 
-// chunkEntriesMax makes a chunk fill an allocation of 4 KiB.
+// chunkEntriesMax is the most entries of a chunk. It is chosen so that a full chunk fills an allocation of 4 KiB.
 const chunkEntriesMax = 4096 / len(entry{})
 
 func newEntry(offset uint32, crc CRC) (e entry) {
@@ -31,8 +33,10 @@ func newEntry(offset uint32, crc CRC) (e entry) {
 func (e *entry) offset() uint32 { return binary.LittleEndian.Uint32(e[:]) & 0xffffff }
 func (e *entry) crc() CRC       { return CRC(binary.LittleEndian.Uint32(e[3:])) }
 
-// offsetOf packs the distance from the chunk's first revision into 16 bits, and the minor number into 8. Within the
-// first revision that is a distance too, so that a revision with many changes can span chunks.
+// offsetOf encodes p as a 24-bit offset from the chunk's first position, and reports whether p fits into those bits.
+// The upper 16 bits are the distance from the chunk's first main revision. The lower 8 bits are p.minor. If p is in the
+// chunk's first main revision, the lower bits are the distance from the first position's minor instead, so that a
+// revision with many changes can span several chunks.
 func (c *chunk) offsetOf(p Position) (offset uint32, fits bool) {
 	main := p.main - c.first.main
 	minor := p.minor
@@ -82,11 +86,11 @@ func (t *Table) Last() Position {
 
 // Cursor reads a table in order.
 type Cursor struct {
-	chunks []chunk // the current one and those after it
+	chunks []chunk // the current chunk, followed by all later chunks
 	entry  int
 }
 
-// From returns a cursor at the first record whose key is not below from.
+// From returns a cursor at the first record whose key is greater than or equal to from.
 func (t *Table) From(from []byte) Cursor {
 	next := sort.Search(len(t.chunks), func(i int) bool { return !t.chunks[i].first.Before(from) })
 	if next > 0 {
@@ -99,7 +103,8 @@ func (t *Table) From(from []byte) Cursor {
 	return Cursor{chunks: t.chunks[next:]}
 }
 
-// Before reports whether the cursor is at a record whose key is below to. A nil to is no limit.
+// Before reports whether the cursor is at a record whose key is less than the argument to. A nil argument means no
+// limit.
 func (c *Cursor) Before(to []byte) bool {
 	return len(c.chunks) > 0 && (to == nil || c.Position().Before(to))
 }
