@@ -25,41 +25,44 @@ var Buckets = []proto.Bucket{
 	proto.BucketKey, proto.BucketLease, proto.BucketMembers, proto.BucketMembersRemoved, proto.BucketMeta,
 }
 
-// File is a database. Only its owner calls Begin, Close and CutOff; any goroutine may call View, Sizes and OpenViews.
+// File is an open database. Only its owner may call Begin, Close and CutOff. Any goroutine may call View, Sizes and
+// OpenViews.
 type File interface {
-	// View opens a view of the last commit. The caller must release it.
+	// View opens a view (a read transaction) of the last commit. The caller must release the view.
 	View() (FileView, error)
-	// Begin opens the write transaction. It panics if one is open already.
+	// Begin opens the write transaction. It panics if a write transaction is open already.
 	Begin() (FileWrite, error)
 	// Sizes returns the sizes after the last commit.
 	Sizes() FileSizes
 	// OpenViews returns the number of open views.
 	OpenViews() int
-	// CutOff revokes all views and waits for their calls in progress. Later calls on them return ErrViewCutOff.
+	// CutOff revokes all open views, and waits until the calls that are in progress on them have returned. Later calls on
+	// those views return ErrViewCutOff.
 	CutOff()
-	// NeedsRemap reports whether a commit of this size might outgrow the reserved address space. Such a commit waits for
-	// all views, so it would deadlock without PrepareRemap.
+	// NeedsRemap reports whether a commit of the given size might outgrow the address space that is mapped for the file.
+	// Such a commit waits until all views are closed, so it would deadlock unless the caller first calls PrepareRemap.
 	NeedsRemap(bytes int64) bool
 	// PrepareRemap revokes all views and blocks View until the next write transaction ends. Call it right before Begin.
 	PrepareRemap()
-	// Copy creates an empty database in the same directory, for defragmentation. There is at most one at a time.
+	// Copy creates an empty database in the same directory, into which a defragmentation copies the records. At most one
+	// copy may exist at a time.
 	Copy() (FileCopy, error)
 	// Scratch creates an unlinked temporary file on the same disk.
 	Scratch() (Scratch, error)
-	// Close revokes all views and closes the database. No write transaction may be in progress, and a
-	// FileCopy.Become only under a hold (Disk.Hold).
+	// Close revokes all views and closes the database. No write transaction may be in progress. A call of FileCopy.Become
+	// may be in progress only if its caller holds the database open with Disk.Hold.
 	Close() error
 }
 
 // Installer is a File that can be replaced by a received snapshot.
 type Installer interface {
-	// Install renames the database at path over this one, if check accepts it. Open views keep reading the old database.
-	// No write transaction or copy may be in progress.
+	// Install calls check on the database at path, and renames that database over this File's if check returns nil. Open
+	// views keep reading the old database. No write transaction or copy may be in progress.
 	Install(path string, check func(received File) error) error
 }
 
-// FileView is a reference-counted read transaction, safe for concurrent use. It sees one commit until it is released
-// or revoked; after that, reads return ErrViewCutOff.
+// FileView is a reference-counted read transaction, and is safe for concurrent use. All its reads see the same commit.
+// Once the view has been released or revoked, reads return ErrViewCutOff.
 type FileView interface {
 	// Append appends a copy of the key's value to the slice. If the key is missing, the slice is returned unchanged.
 	Append(to []byte, bucket proto.Bucket, key []byte) (out []byte, found bool, err error)
@@ -68,17 +71,20 @@ type FileView interface {
 	// Scan calls f for each record with from <= key < to, in order, until f returns false. A nil to is no limit.
 	// The slices are valid only during the call of f.
 	Scan(bucket proto.Bucket, from, to []byte, f func(key, value []byte) bool) error
-	// Retain adds a reference. It fails if the last one has been released.
+	// Retain adds a reference. It returns false if the last reference has already been released.
 	Retain() bool
-	// Release drops a reference. The last one closes the view.
+	// Release drops a reference. Dropping the last reference closes the view.
 	Release()
 }
 
-// Prefetcher is a view that can read pages from the disk together, instead of one page fault after the other.
+// Prefetcher is a view that can request many pages from the disk at once, instead of loading them with one page fault
+// after another.
 type Prefetcher interface {
-	// Paging reports whether page faults have lately waited for the disk. Otherwise Prefetch is not worth its cost.
+	// Paging reports whether page faults have recently had to wait for the disk. If they have not, Prefetch is not worth
+	// its cost.
 	Paging() bool
-	// Prefetch asks for the pages that reading or deleting the keys will need. They are in ascending order.
+	// Prefetch asks the kernel to read the pages that are needed to read the keys, or to delete them if deleting is true.
+	// The keys must be in ascending order.
 	Prefetch(bucket proto.Bucket, keys [][]byte, deleting bool)
 }
 
@@ -92,14 +98,15 @@ type Revocable interface {
 
 // Copyable is a view that can be read as a complete database file.
 type Copyable interface {
-	// Image returns the bytes of that file. Reads return ErrViewCutOff once the view has ended.
+	// Image returns a reader of the bytes of a database file with the view's content. Reads return ErrViewCutOff once the
+	// view has ended.
 	Image() (*io.SectionReader, error)
 }
 
-// Extendable is a view that can be read as a database file which also holds later writes.
+// Extendable is a view that can be read as a database file which also contains writes that are not yet committed.
 type Extendable interface {
-	// ImageWith is Copyable.Image as it would be after a commit of the writes. It needs no disk space, and memory for the
-	// writes. In the key bucket they may only append.
+	// ImageWith returns what Copyable.Image would return if the writes had been committed. It needs memory for the writes,
+	// but no disk space. Writes to the key bucket may only append records after the existing records.
 	ImageWith(writes []proto.BucketWrite) (*io.SectionReader, error)
 }
 
@@ -109,24 +116,27 @@ type FileWrite interface {
 	Put(bucket proto.Bucket, key, value []byte) error
 	// Delete removes a key, if it exists.
 	Delete(bucket proto.Bucket, key []byte) error
-	// Commit makes the changes durable atomically. After ErrDiskFull nothing has changed, and a new transaction may try
-	// again. After any other error the state on disk is unknown, and the database must not be written again.
+	// Commit makes the changes durable, atomically. If it returns ErrDiskFull, nothing has changed, and the caller may try
+	// again in a new transaction. After any other error, the state on the disk is unknown, and the database must not be
+	// written again.
 	Commit() (CommitStats, error)
 	// Rollback discards the changes.
 	Rollback()
 }
 
-// FileCopy is a database being built to replace another. It belongs to one goroutine at a time.
+// FileCopy is a new database that is being built to replace the original. Only one goroutine may use it at a time.
 type FileCopy interface {
-	// View opens a view of the copy, which must be released before Become.
+	// View opens a view of the copy. The view must be released before Become is called.
 	View() (FileView, error)
 	// Begin opens a write transaction whose commit does not sync.
 	Begin() (FileWrite, error)
-	// Flush syncs the commits so far. Frequent calls avoid one large sync, behind which the WAL would wait.
+	// Flush syncs all commits so far. Call it often, because one large sync would delay the syncs of the WAL.
 	Flush() error
-	// Become syncs the copy and renames it over the original, which must hold the same records and must not be written
-	// meanwhile. Open views keep reading the original. An error with renamed false has changed nothing, and the copy must
-	// be discarded. An error with renamed true is fatal: a crash might leave either file.
+	// Become syncs the copy, and renames it over the original database. The original must contain the same records as the
+	// copy, and must not be written during the call. Open views keep reading the original.
+	//
+	// If Become fails with renamed false, nothing has changed, and the caller must discard the copy. If it fails with
+	// renamed true, the error is fatal, because a crash could leave either of the two files.
 	Become() (renamed bool, err error)
 	// Discard closes and deletes the copy.
 	Discard() error
@@ -135,7 +145,8 @@ type FileCopy interface {
 // CopyStep is a point in FileCopy.Become at which tests can inject a fault.
 type CopyStep uint8
 
-// The steps, in order. The first sync is that of the copy, the last that of its directory.
+// The steps of FileCopy.Become, in order. CopyBeforeSync precedes the sync of the copy, and CopyAfterSync follows the
+// sync of the copy's directory.
 const (
 	CopyBeforeSync CopyStep = iota
 	CopyBeforeRename
@@ -148,19 +159,19 @@ type Scratch interface {
 	io.Writer
 	io.ReaderAt
 	io.Closer
-	// Flush writes the data so far to disk; see FileCopy.Flush.
+	// Flush writes the data so far to the disk. Call it often, because one large sync would delay the syncs of the WAL.
 	Flush() error
 }
 
 // CommitStats holds the durations of one commit.
 type CommitStats struct {
-	// Total is the whole commit.
+	// Total is the duration of the whole commit.
 	Total time.Duration
-	// Rebalance, Spill and Write are bbolt's phases.
+	// Rebalance, Spill and Write are the durations of those phases of bbolt's commit.
 	Rebalance, Spill, Write time.Duration
 }
 
-// Commit makes the writes in one transaction. begin is the Begin of a File or a FileCopy.
+// Commit applies the writes in one transaction, and commits it. begin is the method Begin of a File or a FileCopy.
 func Commit(begin func() (FileWrite, error), writes ...proto.BucketWrite) error {
 	tx, err := begin()
 	if err != nil {

@@ -8,10 +8,11 @@ import (
 	"troupe/proto"
 )
 
-// Fault adds to an error what its finding needs besides the file.
+// Fault wraps an error with the details that WithFinding copies into a proto.Finding, the record of a fault that the
+// member stores.
 type Fault struct {
 	Err error
-	// Place and Evidence are those of proto.Finding.
+	// Place and Evidence become the fields of the same names in the proto.Finding.
 	Place, Evidence string
 }
 
@@ -20,8 +21,10 @@ func (f *Fault) Error() string { return f.Err.Error() }
 // Unwrap returns Err.
 func (f *Fault) Unwrap() error { return f.Err }
 
-// WithFinding adds a finding to an error that reports a failed read or damage, unless it has one. Other errors pass
-// unchanged. If an error reports both, the failed read counts, because the damage may be its consequence.
+// WithFinding attaches a proto.Finding for the file at path to an error that reports a failed read or corruption. It
+// returns other errors unchanged, and also an error that has a finding already. If an error reports both a failed read
+// and corruption, the finding is for the failed read, because the apparent corruption may be a consequence of that
+// failure.
 func WithFinding(path string, err error) error {
 	if _, found := proto.FindingOf(err); found || err == nil {
 		return err

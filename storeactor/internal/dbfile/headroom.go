@@ -1,18 +1,20 @@
 package dbfile
 
-// The disk space that the store leaves free or keeps back, from the most to the least.
+// The amounts of disk space that the store leaves free or holds in reserve, from the largest to the smallest.
 const (
-	// HeadroomBytes, four WAL segments, is left free for writes by all work that can do without its space: the copy of a
-	// streamed snapshot, an automatic defragmentation, and freeing a file in steps.
+	// HeadroomBytes is the disk space that optional work must leave free for writes. It is the size of four WAL segments.
+	// The optional work is copying a streamed snapshot, defragmenting automatically, and freeing a file in steps instead
+	// of at once.
 	HeadroomBytes = 256 << 20
-	// CopyHeadroomBytes is the free space below which a defragmentation holds checkpoints back until its end: a WAL
-	// segment, and some batches and checkpoints.
+	// CopyHeadroomBytes is the free disk space below which a defragmentation holds back all checkpoints (the commits of
+	// applied writes) until it ends. The amount covers one WAL segment, and some batches and checkpoints.
 	CopyHeadroomBytes = 96 << 20
-	// RegainedBytes is the free space at which writes no longer wait for a compaction that was given the reserve.
+	// RegainedBytes applies after the reserve has been released for a compaction on a full disk. Once the disk has this
+	// much free space, the member accepts writes again without waiting for the end of that compaction.
 	RegainedBytes = 4 * ReserveBytes
-	// ReserveBytes is the disk space that a database keeps back for a compaction on a full disk.
+	// ReserveBytes is the disk space that a database holds in reserve, so that a compaction can commit on a full disk.
 	ReserveBytes = 4 << 20
-	// CopyReserveBytes is kept back in addition, for the copy of a defragmentation. Commits may take all of ReserveBytes
-	// for good, and only a defragmentation returns space to the disk.
+	// CopyReserveBytes is held in reserve in addition to ReserveBytes, for the copy that a defragmentation makes. Commits
+	// may use up all of ReserveBytes for good, and only a defragmentation returns space to the file system.
 	CopyReserveBytes = 1 << 20
 )

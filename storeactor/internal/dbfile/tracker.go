@@ -12,14 +12,14 @@ import (
 type Tracker struct {
 	// Mutex guards the fields below. The File may use it for its own state too.
 	sync.Mutex
-	// Closed is set by the File to refuse new transactions.
+	// Closed is set by the File when it closes. New transactions then fail with ErrClosed.
 	Closed bool
-	// Writing reports that the write transaction is open.
+	// Writing is true while the write transaction is open.
 	Writing bool
 
-	idle   *sync.Cond // signalled when open becomes empty, and when barred ends
+	idle   *sync.Cond // signalled when the map open becomes empty, and when barred becomes false
 	open   map[*Gate]struct{}
-	barred bool // new views wait: see PrepareRemap
+	barred bool // set by PrepareRemap: new views wait until the write transaction ends
 }
 
 // NewTracker returns a Tracker without transactions.
@@ -29,7 +29,8 @@ func NewTracker() *Tracker {
 	return t
 }
 
-// OpenView registers a new view. begin opens its transaction, under the lock; close ends it.
+// OpenView registers a new view with its gate. It calls begin, with the Tracker locked, to open the view's transaction.
+// The gate calls close to end that transaction.
 func (t *Tracker) OpenView(gate *Gate, begin func() error, close func()) error {
 	t.Lock()
 	defer t.Unlock()
@@ -101,7 +102,7 @@ func (t *Tracker) BeginWrite() error {
 	return nil
 }
 
-// EndWrite unregisters the write transaction and admits the views that waited for a remap.
+// EndWrite unregisters the write transaction, and wakes the calls of OpenView that PrepareRemap has blocked.
 func (t *Tracker) EndWrite() {
 	t.Lock()
 	defer t.Unlock()
