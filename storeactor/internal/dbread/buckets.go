@@ -1,5 +1,5 @@
-// Package dbread decodes and checks the records of a whole database: for a start, for a received snapshot and for a
-// backup. It writes nothing.
+// Package dbread decodes and checks the records of a whole database. It is used at a member's start, for a received
+// snapshot and for a backup. It writes nothing.
 package dbread
 
 import (
@@ -25,25 +25,27 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// Buckets is the content of all buckets but the key bucket.
+// Buckets is the decoded content of all buckets except the key bucket.
 type Buckets struct {
-	// View is the read handle through which they are read.
+	// View is the read transaction from which Read fills the other fields.
 	View dbfile.FileView
 
-	// Index and Term are the consistent index and its term; both 0 in a fresh file.
+	// Index and Term are the consistent index and its term. Both are 0 in a new database.
 	Index proto.Index
 	Term  proto.Term
 	// ConfState is the decoded confState record, nil when there is none.
 	ConfState *raftpb.ConfState
-	// Scheduled and Finished are the compaction records, -1 when there is none: a compaction at 0 is legal, once.
+	// Scheduled and Finished are the revisions of the last scheduled and the last finished compaction. A missing record is
+	// -1 and not 0, because a first compaction at revision 0 is legal.
 	Scheduled, Finished proto.Revision
-	// Leases is the lease bucket.
+	// Leases is the content of the lease bucket.
 	Leases []proto.Lease
-	// Alarms is the alarm bucket.
+	// Alarms is the content of the alarm bucket.
 	Alarms []codec.Alarm
-	// Membership holds members, removed ids, cluster version and downgrade; ClusterID is not in the file and stays 0.
+	// Membership has the members, the IDs of removed members, the cluster version and the target of a downgrade. Its
+	// ClusterID stays 0, because the database does not contain the cluster's ID.
 	Membership *proto.Membership
-	// AuthEnabled and AuthRevision are the auth bucket's.
+	// AuthEnabled and AuthRevision are the two settings in the auth bucket.
 	AuthEnabled  bool
 	AuthRevision uint64
 	// AuthRecords are the records of the three auth buckets.
@@ -62,7 +64,8 @@ func (r *Buckets) Read() error {
 	return nil
 }
 
-// record reads one record; nil when there is none, not when it is empty.
+// record returns the value of one record. The result is nil if the record does not exist, and an empty non-nil slice if
+// its value is empty.
 func (r *Buckets) record(bucket proto.Bucket, key []byte) ([]byte, error) {
 	value, found, err := r.View.Append([]byte{}, bucket, key)
 	if err != nil || !found {
@@ -71,7 +74,7 @@ func (r *Buckets) record(bucket proto.Bucket, key []byte) ([]byte, error) {
 	return value, nil
 }
 
-// number reads an 8-byte record; 0 when there is none.
+// number reads a record that is an 8-byte big-endian number. It returns 0 if the record does not exist.
 func (r *Buckets) number(bucket proto.Bucket, key []byte) (uint64, error) {
 	value, err := r.record(bucket, key)
 	if err != nil || value == nil {
@@ -113,7 +116,8 @@ func (r *Buckets) readMeta() error {
 	return nil
 }
 
-// each runs f for every record of a bucket and stops at the first error, which it reports with its place.
+// each calls f for every record of a bucket. It stops at the first error of f, and returns that error as corruption,
+// with the bucket and the key of the record.
 func (r *Buckets) each(bucket proto.Bucket, f func(key, value []byte) error) error {
 	var bad error
 	err := r.View.Scan(bucket, nil, nil, func(key, value []byte) bool {
@@ -183,7 +187,7 @@ func (r *Buckets) readMembers() error {
 		r.Membership.Removed = append(r.Membership.Removed, proto.MemberID(id))
 		return err
 	})
-	// The file's order is that of the hex texts, which have no leading zeros.
+	// The buckets are ordered by the IDs in hexadecimal without leading zeros, which is not numerical order.
 	slices.SortFunc(r.Membership.Members, func(a, b proto.Member) int { return cmp.Compare(a.ID, b.ID) })
 	slices.Sort(r.Membership.Removed)
 	return err
@@ -281,7 +285,8 @@ func checkAuthRecord(bucket proto.Bucket, key, value []byte) error {
 		return err
 	}
 	if !bytes.Equal(record.GetName(), key) {
-		return errors.New("the record holds another name") // not quoted: a damaged name may run into the password hash
+		// The error does not quote the name, because a corrupt name may extend into the password hash.
+		return errors.New("the record holds another name")
 	}
 	return nil
 }

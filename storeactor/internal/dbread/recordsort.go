@@ -9,22 +9,26 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// A start reads the records in the order of the file's pages, and the index needs each key's versions in order. So they
-// are merge-sorted in memory: each reading goroutine sorts runs that fit the processor's cache and packs them, and one
-// merge feeds the index. Filling the index in key order is also several times faster than inserting at random.
+// At a start, the records of the key bucket are read in the order of the file's pages, but the index needs the versions
+// of each key in order. So the records are merge-sorted in memory. Each reading goroutine sorts its records in runs
+// that fit into the processor's cache, and packs each run into a compact encoding. One merge of all runs then fills the
+// index. Filling the index in key order is also several times faster than inserting the keys in random order.
 const (
-	// RunRecordsMax and runKeyBytesMax bound the records that wait unpacked for their run.
+	// RunRecordsMax and runKeyBytesMax limit the number of records that a sorter collects before it packs them into a run,
+	// and the total size of their keys.
 	RunRecordsMax  = 16 << 10
 	runKeyBytesMax = 2 << 20
-	// waitingRecordBytes is the size of such a record without its key.
+	// waitingRecordBytes is the memory that a collected record takes until it is packed, not counting its key.
 	waitingRecordBytes = 80
-	// runBlockBytes is the unit in which the merge gives the memory of a run back, while the index grows.
+	// runBlockBytes is the size of the blocks in which a run is stored. The merge frees each block as soon as it has read
+	// the block, which makes space for the growing index.
 	runBlockBytes = 16 << 10
-	// packedNumbersBytesMax is the most that a packed record takes beside its key.
+	// packedNumbersBytesMax is the largest size of a packed record, not counting its key.
 	packedNumbersBytesMax = 8 * binary.MaxVarintLen64
 )
 
-// The flags of a packed record. All but the first stand for fields that follow from the record before it.
+// The flags of a packed record. packedTombstone marks a deletion. Each other flag stands for fields that are left out,
+// because they can be derived from the previous record of the run.
 const (
 	packedTombstone = 1 << iota
 	packedSameKey
@@ -52,16 +56,16 @@ func compareRecords(a, b *KeyRecord) int {
 type recordSorter struct {
 	pile    *runPile
 	waiting []KeyRecord
-	keys    []byte // of the waiting records
+	keys    []byte // the buffer for the keys of the records in waiting
 	order   []*KeyRecord
 }
 
-// add copies a record.
+// add adds a copy of a record, and packs the collected records into a run once they reach a limit.
 func (s *recordSorter) add(r *KeyRecord) {
 	at := len(s.keys)
 	s.keys = append(s.keys, r.Key...)
 	waiting := *r
-	waiting.Key = s.keys[at:] // stays valid when keys moves
+	waiting.Key = s.keys[at:] // stays valid even if a later append reallocates s.keys
 	s.waiting = append(s.waiting, waiting)
 	bytes := int64(len(s.waiting)*waitingRecordBytes + len(s.keys))
 	if len(s.waiting) == RunRecordsMax || len(s.keys) >= runKeyBytesMax || bytes >= s.pile.waitingBytesMax() {
@@ -69,7 +73,7 @@ func (s *recordSorter) add(r *KeyRecord) {
 	}
 }
 
-// flush makes a run of the waiting records.
+// flush sorts and packs the waiting records into a run, and adds the run to the pile.
 func (s *recordSorter) flush() {
 	if len(s.waiting) == 0 {
 		return
@@ -87,12 +91,13 @@ func (s *recordSorter) flush() {
 	s.waiting, s.keys = s.waiting[:0], s.keys[:0]
 }
 
-// sortedRun is a sequence of packed records: varints, and the part of the key that differs from the key before it. It
-// is written once and read once.
+// sortedRun is a sorted sequence of packed records. A packed record consists of a byte of flags, some varints, and the
+// suffix in which its key differs from the previous record's key. A run is written once and read once.
 type sortedRun struct {
-	blocks [][]byte // no record spans two
+	blocks [][]byte // each record lies within one block
 	bytes  int64
-	// packed is the last record that pack has taken, and record the one that next has unpacked.
+	// packed is the last record that the method pack has appended. record is the last record that the method next has
+	// unpacked.
 	packed, record KeyRecord
 }
 
@@ -151,7 +156,7 @@ func (s *sortedRun) pack(r *KeyRecord) {
 	previous.Key = key
 }
 
-// next unpacks the next record, and reports whether there is one.
+// next unpacks the run's next record into s.record. It returns false at the end of the run.
 func (s *sortedRun) next() bool {
 	if len(s.blocks) == 0 {
 		return false
@@ -206,8 +211,9 @@ func mergeRuns(runs []*sortedRun, f func(*KeyRecord)) {
 	}
 }
 
-// replaceTop puts run in the place of the heap's first element. Its record mostly belongs near the bottom, so the hole
-// sinks all the way first, at one comparison per level, and the run then rises.
+// replaceTop replaces the first element of the heap by run, and restores the heap's order. The next record of run
+// usually belongs near the bottom of the heap. So replaceTop first moves the vacant slot all the way down, which takes
+// only one comparison per level, and then moves run up from there.
 func replaceTop(heap []*sortedRun, run *sortedRun) {
 	hole := 0
 	for child := 1; child < len(heap); child = 2*hole + 1 {

@@ -6,19 +6,21 @@ import (
 )
 
 const (
-	// pileDivisor gives the part of Go's memory limit that unmerged runs may take, and pileBytesMin is the least.
+	// Unmerged runs may take Go's memory limit divided by pileDivisor, but are always allowed pileBytesMin.
 	pileDivisor  = 8
 	pileBytesMin = 8 << 20
-	// They may also take a part of what is merged already, or a low limit would have the same records merged too often.
+	// Unmerged runs may also take the size of the merged run divided by mergedDivisor, if that is more. Otherwise a low
+	// memory limit would cause the same records to be merged again too often.
 	mergedDivisor = 4
-	// waitingDivisor gives the part of the pile's bound that each sorter may hold unpacked.
+	// Each sorter may hold the pile's unmergedMax divided by waitingDivisor in records that are not yet packed.
 	waitingDivisor = 32
 )
 
-// runPile collects the runs of all sorters.
+// runPile collects the sorted runs of all sorters, and merges them early if memory is short.
 //
-// Each run that has a version of a key repeats that key, so all runs can take several times as much as the index. A
-// member that had fitted its container could then not start in it. So runs are merged early if memory is short.
+// Every run that has a version of a key stores that key again. So all runs together can take several times as much
+// memory as the finished index. Without the early merges, a member that ran within its container's memory limit could
+// be unable to restart in that container.
 type runPile struct {
 	unmergedMax int64
 
@@ -33,7 +35,8 @@ func newRunPile() *runPile {
 
 func (p *runPile) waitingBytesMax() int64 { return p.unmergedMax / waitingDivisor }
 
-// add takes a run. The other sorters wait during a merge.
+// add adds a run to the pile. If the unmerged runs then exceed their bound, add merges all runs into one, and other
+// sorters that call add wait meanwhile.
 func (p *runPile) add(run *sortedRun) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
