@@ -6,15 +6,17 @@ import (
 	"slices"
 )
 
-// keyRanking keeps the largest and the most rewritten of keys that come in order. It holds one whole key, and two lists
-// of at most top keys that are cut.
+// keyRanking finds the keys that take the most bytes and the keys that have the most revisions, among keys that it is
+// given in order. To bound its memory, it keeps only the current key in full. Each of its two lists has at most top
+// keys, which are truncated to PrefixBytesMax.
 type keyRanking struct {
 	top                int
 	current            PrefixUse
-	largest, rewritten []PrefixUse // the highest first
+	largest, rewritten []PrefixUse // each list begins with its highest-ranking key
 }
 
-// begin makes a key the current one.
+// begin makes key the current key, whose use is being added up. If the current key was another, begin first ranks that
+// key.
 func (r *keyRanking) begin(key []byte) {
 	if !bytes.Equal(key, r.current.Prefix) {
 		r.rankCurrent()
@@ -22,7 +24,7 @@ func (r *keyRanking) begin(key []byte) {
 	}
 }
 
-// rankCurrent enters the key that was summed up last.
+// rankCurrent inserts the current key into the lists in which it ranks high enough, and resets r.current.
 func (r *keyRanking) rankCurrent() {
 	if r.current.Revisions > 0 {
 		r.largest = r.insert(r.largest, compareUse)

@@ -4,33 +4,35 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// PrefixQuota limits what the keys that begin with Prefix may take, history included. Prefixes may nest: a key counts
-// for every quota that covers it.
+// PrefixQuota limits the space in the database for the keys that begin with Prefix, including their old revisions.
+// Prefixes may nest, and a key counts against every quota whose prefix it has.
 type PrefixQuota struct {
 	Prefix string
-	// Limit is in bytes, counted as PrefixUse.Bytes is.
+	// Limit is the quota in bytes. Like PrefixUse.Bytes, it counts the keys and values of the stored records.
 	Limit int64
 }
 
-// PrefixQuotaUse is a quota and its use.
+// PrefixQuotaUse is a quota together with the number of bytes that its prefix uses.
 type PrefixQuotaUse struct {
 	PrefixQuota
-	// Used is valid if Known. After a start or a snapshot install it is unknown until the prefix has been counted.
+	// Used is valid only if Known is true. After a start or the installation of a snapshot, Known is false until the
+	// prefix's records have been counted.
 	Used  int64
 	Known bool
 }
 
-// putRecordOverhead estimates what a put's record takes beyond its key and value: the revision that it is stored
-// under, and the other fields.
+// putRecordOverhead estimates the bytes that a put's record takes beyond its key and value: the revision under which
+// the record is stored, and the other fields of the KeyValue.
 const putRecordOverhead = 32
 
-// Covers reports whether a key counts for a quota.
+// Covers reports whether key begins with the prefix of the quota q.
 func Covers(q *PrefixQuota, key []byte) bool {
 	return len(key) >= len(q.Prefix) && string(key[:len(q.Prefix)]) == q.Prefix
 }
 
-// cost estimates what a request adds to the prefix. A txn costs as much as its dearer branch. A put with
-// ignore_value carries no value but stores the current one again, so it costs the headBytes of its key.
+// cost estimates how many bytes a put or a txn adds to the quota's prefix. A txn costs as much as the more expensive of
+// its two branches. A put with ignore_value carries no value, but stores the key's current value again. So its cost is
+// headBytes(key), the size of the key's current record.
 func (q *PrefixQuota) cost(put *pb.PutRequest, txn *pb.TxnRequest, headBytes func(key []byte) int64) int64 {
 	switch {
 	case put.GetIgnoreValue() && Covers(q, put.Key):
@@ -50,9 +52,12 @@ func (q *PrefixQuota) costOps(ops []*pb.RequestOp, headBytes func(key []byte) in
 	return sum
 }
 
-// ExceededQuota returns the quota that has no room for the puts of a request, and what they would add to it. Of several
-// it returns the one with the longest prefix, and nil if all have room or an unknown use. It is asked before a request
-// is proposed, never at apply, where members with different quotas must agree.
+// ExceededQuota returns the quota that the puts of a request would exceed, and the bytes that they would add to that
+// quota's prefix. If they would exceed several quotas, it returns the quota with the longest prefix. It ignores quotas
+// whose use is unknown, and returns nil if no quota would be exceeded.
+//
+// Call ExceededQuota only before a request is proposed. At apply time, all members must reach the same result, although
+// they may have different quotas.
 func ExceededQuota(quotas []PrefixQuotaUse, r *pb.InternalRaftRequest, headBytes func(key []byte) int64,
 ) (exceeded *PrefixQuotaUse, cost int64) {
 	for i := range quotas {
@@ -67,7 +72,8 @@ func ExceededQuota(quotas []PrefixQuotaUse, r *pb.InternalRaftRequest, headBytes
 	return exceeded, cost
 }
 
-// QuotasWithin returns the quotas that cover some key with a prefix.
+// QuotasWithin returns the quotas that can cover a key with the prefix within. Those are the quotas whose prefix begins
+// with within, or is itself a prefix of within.
 func QuotasWithin(quotas []PrefixQuotaUse, within []byte) (found []PrefixQuotaUse) {
 	for _, q := range quotas {
 		if n := min(len(within), len(q.Prefix)); string(within[:n]) == q.Prefix[:n] {
