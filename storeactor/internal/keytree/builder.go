@@ -6,19 +6,20 @@ import (
 	"troupe/actors"
 )
 
-// Builder makes a tree from keys in ascending order, several times faster than Set. It fills nodes to three quarters,
-// so that the first insertions do not split them. The zero value is ready.
+// Builder builds a tree from keys that are added in ascending order, several times faster than Tree.Set would. It fills
+// each node to three quarters, so that the first later insertions do not split the nodes. The zero value is ready to
+// use.
 type Builder[R Ref] struct {
-	// leaves are finished, and each is followed by its separator.
+	// leaves are the finished leaves. separators[i] is the separator between leaves[i] and the next leaf.
 	leaves     []*node[R]
 	separators []string
-	// records, refs and keys are those of the open leaf, and last is the latest key.
+	// records, refs and keys are the content of the leaf that is being filled. last is the key that was added last.
 	records, last []byte
 	refs          []R
 	keys          int
 }
 
-// Add appends a key, which must be greater than all before it. It copies key and data.
+// Add appends a key, which must be greater than all keys that were added before. It copies key and data.
 func (b *Builder[R]) Add(key, data []byte, ref R) {
 	var none R
 	shared := commonPrefix(b.last, key)

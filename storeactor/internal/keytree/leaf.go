@@ -5,16 +5,17 @@ import (
 	"slices"
 )
 
-// record is one key of a leaf. Its encoding is three varints (shared, the length of suffix, and twice the length of
-// data plus hasRef), then suffix and data.
+// record is one key of a leaf, with its data. A record is encoded as three varints, followed by the bytes of suffix and
+// of data. The varints are shared, len(suffix), and a tag. The tag is 2*len(data), plus 1 if hasRef is true.
 type record struct {
-	// shared is the length of the longest prefix that the key has in common with the key before it in the leaf.
+	// shared is the length of the longest prefix that the key has in common with the previous key of the leaf.
 	shared       int
 	suffix, data []byte
 	hasRef       bool
 }
 
-// header decodes the lengths of the record at an offset. Its suffix starts at body.
+// header decodes the three varints of the record that begins at the offset at. body is the offset of the record's
+// suffix.
 func header(records []byte, at int) (shared, suffix, tag, body int) {
 	if h := records[at : at+3]; h[0]|h[1]|h[2] < 0x80 {
 		return int(h[0]), int(h[1]), int(h[2]), at + 3
@@ -27,7 +28,7 @@ func header(records []byte, at int) (shared, suffix, tag, body int) {
 	return fields[0], fields[1], fields[2], at
 }
 
-// decode returns the record at an offset, and the offset of the next one.
+// decode returns the record that begins at the offset at, and the offset of the next record.
 func decode(records []byte, at int) (r record, next int) {
 	shared, suffix, tag, body := header(records, at)
 	data := body + suffix
@@ -44,7 +45,8 @@ func (r record) appendTo(to []byte) []byte {
 	return append(append(binary.AppendUvarint(to, tag), r.suffix...), r.data...)
 }
 
-// sharing returns the record with a longer shared prefix.
+// sharing returns r for a new predecessor with which it shares the given number of bytes. That number must be at least
+// r.shared.
 func (r record) sharing(shared int) record {
 	r.shared, r.suffix = shared, r.suffix[shared-r.shared:]
 	return r
@@ -63,15 +65,19 @@ func commonPrefix(a, b []byte) int {
 
 // position is where a key is in a leaf, or where it would be inserted.
 type position struct {
-	// offset is in bytes. keys and refs count the keys and references before it.
+	// offset is the position in the leaf's records, in bytes. keys and refs count the keys and the references before that
+	// position.
 	offset, keys, refs int
-	// before and after are the lengths of the prefixes that the key shares with the records before and at offset.
+	// before is the length of the prefix that the key shares with the record before offset. after is the length of the
+	// prefix that the key shares with the record at offset.
 	before, after int
 	found         bool
 }
 
-// seek finds a key without rebuilding the leaf's keys. A record that shares more with its predecessor than the key does
-// is smaller than the key, and one that shares less is larger.
+// seek finds the position of key in a leaf, without reconstructing the leaf's prefix-compressed keys. It tracks the
+// length of the prefix that key shares with the previous record. A record that shares a longer prefix with the previous
+// record is less than key. A record that shares a shorter prefix is greater than key. Only a record that shares a
+// prefix of the same length needs a comparison of bytes.
 func (n *node[R]) seek(key []byte) position {
 	records := n.records
 	offset, keys, refs, before := 0, 0, 0, 0
@@ -96,8 +102,9 @@ func (n *node[R]) seek(key []byte) position {
 // editBytes is the size of the stack buffer in which changed records are encoded.
 const editBytes = 256
 
-// splice replaces a part of the records. Most leaves get one write between two copies, so only a second write
-// allocates space for further ones.
+// splice replaces n.records[from:to] by the bytes in with. Most leaves are written only once between two copies of the
+// tree. So the first write after a copy allocates only the size that it needs, and only a second write allocates spare
+// capacity.
 func (n *node[R]) splice(from, to int, with []byte) {
 	size := len(n.records) - (to - from) + len(with)
 	if n.borrowed || size > cap(n.records) || size < cap(n.records)/4 {
@@ -114,7 +121,7 @@ func (n *node[R]) splice(from, to int, with []byte) {
 	copy(n.records[from:], with)
 }
 
-// setInLeaf inserts or replaces a key, and returns the reference that it had.
+// setInLeaf inserts or replaces a key in a leaf. It returns the key's previous reference, and whether the key existed.
 func (n *node[R]) setInLeaf(key, data []byte, ref R) (replaced R, found bool) {
 	var none R
 	var buffer [editBytes]byte
@@ -151,7 +158,7 @@ func (n *node[R]) setInLeaf(key, data []byte, ref R) (replaced R, found bool) {
 	return replaced, p.found
 }
 
-// deleteInLeaf removes a key that the leaf has.
+// deleteInLeaf removes a key from a leaf. The key must be in the leaf.
 func (n *node[R]) deleteInLeaf(key []byte) {
 	var buffer [editBytes]byte
 	p := n.seek(key)
@@ -178,7 +185,8 @@ func (n *node[R]) deleteRef(i int) {
 	}
 }
 
-// keyAt appends the i-th key to an empty buffer, and returns the offset of its record and the references before it.
+// keyAt reconstructs the leaf's i-th key in buffer, which must be empty. It also returns the offset of that key's
+// record, and the number of references before the record.
 func (n *node[R]) keyAt(i int, buffer []byte) (key []byte, offset, refs int) {
 	for key = buffer; ; i-- {
 		r, next := decode(n.records, offset)
@@ -193,7 +201,8 @@ func (n *node[R]) keyAt(i int, buffer []byte) (key []byte, offset, refs int) {
 	}
 }
 
-// splitLeaf moves the upper half of the keys to a new leaf. The separator is the shortest that lies between the halves.
+// splitLeaf moves the upper half of the keys to a new leaf. It returns that leaf, and the shortest separator that lies
+// between the two halves.
 func (n *node[R]) splitLeaf() (separator string, right *node[R]) {
 	var keyBuffer, buffer [editBytes]byte
 	half := n.keys / 2
@@ -210,7 +219,7 @@ func (n *node[R]) splitLeaf() (separator string, right *node[R]) {
 	return separator, right
 }
 
-// joinLeaf appends the keys of the next leaf. Neither leaf may be empty.
+// joinLeaf appends the keys of right, which must be the next leaf, to n. Neither leaf may be empty.
 func (n *node[R]) joinLeaf(right *node[R]) {
 	var keyBuffer, buffer [editBytes]byte
 	last, _, _ := n.keyAt(n.keys-1, keyBuffer[:0])
@@ -220,7 +229,8 @@ func (n *node[R]) joinLeaf(right *node[R]) {
 	n.refs = slices.Concat(n.refs, right.refs)
 }
 
-// ascendLeaf calls f from an offset on. It builds the keys in the buffer, which it returns for the next leaf.
+// ascendLeaf calls f for each key of the leaf whose record is at or after the offset from, until f returns false. It
+// reconstructs the keys in the buffer key, and returns that buffer for reuse in the next leaf.
 func (n *node[R]) ascendLeaf(from int, key []byte, f func(key, data []byte, ref R) bool) (_ []byte, more bool) {
 	records, refs := n.records, n.refs
 	for offset := 0; offset < len(records); {

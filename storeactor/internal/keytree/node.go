@@ -2,36 +2,39 @@ package keytree
 
 import "slices"
 
-// The first write to a node after a Copy copies the node, so these limits trade the cost of a write against the memory
-// per key. A node is joined with a neighbour when it is below a quarter of its limits and both fit into one.
+// The size limits of a node. The first write to a node after Tree.Copy copies the whole node, so larger nodes make
+// writes more expensive, but take less memory per key. A node that is below a quarter of its limits is joined with a
+// neighbour, if the two fit into one node.
 const (
 	leafKeysMax  = 96
-	leafBytesMax = 4096 // a single key may exceed it
+	leafBytesMax = 4096 // a leaf with a single key may be larger
 	childrenMax  = 32
 )
 
-// node is a leaf or a branch. Only the root may be empty, and then it is a leaf.
+// node is a leaf or a branch. Only the root may be empty, and an empty root is a leaf.
 type node[R Ref] struct {
-	// owner identifies the one tree that may change the node in place; 0 is none.
+	// owner identifies the only tree that may change the node in place. If it is 0, no tree may.
 	owner uint64
-	// keys counts the keys in and below the node, and deleted those of them whose reference says so.
+	// keys counts the keys in and below the node. deleted counts how many of those keys have a reference whose method
+	// Deleted returns true.
 	keys, deleted int
 
-	// children is nil in a leaf. The keys below children[i+1] are at least separators[i], and those below children[i]
-	// are less. Copies of a node share separators, which is therefore never changed in place.
+	// children is nil in a leaf. The keys below children[i] are less than separators[i], and the keys below children[i+1]
+	// are at least separators[i]. Copies of a node share the slice separators, so it is never changed in place.
 	children   []*node[R]
 	separators []string
 
 	records []byte
 	// refs holds the references of the records that have one, in order.
 	refs []R
-	// borrowed is true while records belongs to the node that this one is a copy of.
+	// borrowed is true while the slice records is shared with the node from which this node was copied.
 	borrowed bool
 }
 
 func (n *node[R]) leaf() bool { return n.children == nil }
 
-// ownedBy returns the node if the owner may change it, or else a copy.
+// ownedBy returns n if the tree with that owner number may change n in place. Otherwise it returns a copy of n that
+// this tree may change.
 func (n *node[R]) ownedBy(owner uint64) *node[R] {
 	if n.owner == owner {
 		return n
@@ -42,7 +45,8 @@ func (n *node[R]) ownedBy(owner uint64) *node[R] {
 	}
 }
 
-// ownChild makes a child changeable. The node itself must be.
+// ownChild returns child i, after replacing it by a copy if n's owner may not change it in place. The calling tree must
+// already own n.
 func (n *node[R]) ownChild(i int) *node[R] {
 	if n.children[i].owner != n.owner {
 		n.children[i] = n.children[i].ownedBy(n.owner)
@@ -63,7 +67,8 @@ func (n *node[R]) childFor(key []byte) int {
 	return low
 }
 
-// set inserts or replaces a key, and returns the changes of the counts. The caller splits a node that is too large.
+// set inserts or replaces a key in or below n, and returns by how much n.keys and n.deleted have changed. If n is too
+// large afterwards, the caller must split it.
 func (n *node[R]) set(key, data []byte, ref R) (keys, deleted int) {
 	if n.leaf() {
 		replaced, found := n.setInLeaf(key, data, ref)
@@ -92,7 +97,8 @@ func (n *node[R]) tooLarge() bool {
 	return len(n.children) > childrenMax
 }
 
-// split moves the upper half to a new node.
+// split moves the upper half of n's keys or children to a new node. It returns the separator between the halves, and
+// the new node.
 func (n *node[R]) split() (separator string, right *node[R]) {
 	if n.leaf() {
 		return n.splitLeaf()
@@ -112,8 +118,8 @@ func newBranch[R Ref](owner uint64, children []*node[R], separators []string) *n
 	return n
 }
 
-// delete removes a key that is in or below the node; deleted is 1 if it counts as deleted. The caller drops the node
-// if it is then empty.
+// delete removes a key, which must be in or below n. The argument deleted is 1 if the key's reference counts as
+// deleted, and 0 otherwise. If n is empty afterwards, the caller must drop it.
 func (n *node[R]) delete(key []byte, deleted int) {
 	n.keys, n.deleted = n.keys-1, n.deleted-deleted
 	if n.leaf() {
@@ -169,7 +175,8 @@ func (n *node[R]) dropChild(i int) {
 	}
 }
 
-// ascend calls f for the keys that are at least from. It builds them in the buffer, which it returns.
+// ascend calls f in order for the keys that are greater than or equal to from, until f returns false. It reconstructs
+// the keys in buffer, and returns that buffer for reuse.
 func (n *node[R]) ascend(from, buffer []byte, f func(key, data []byte, ref R) bool) (_ []byte, more bool) {
 	if n.leaf() {
 		return n.ascendLeaf(n.seek(from).offset, buffer, f)

@@ -5,11 +5,12 @@ import (
 	"strings"
 )
 
-// sharedSeparatorBytesMax is the length up to which a separator is copied whenever its branch gains or loses a child.
+// sharedSeparatorBytesMax is the greatest length of a separator that joinSeparators copies into a shared allocation.
+// That copy is made again whenever a branch gains or loses a child.
 const sharedSeparatorBytesMax = 256
 
-// joinSeparators concatenates lists of separators, and copies the short ones into one allocation. Otherwise they would
-// be a third of the objects that each garbage collection marks.
+// joinSeparators concatenates lists of separators, and copies all short separators into one allocation. With one
+// allocation each, separators would be a third of the objects that each garbage collection has to mark.
 func joinSeparators(lists ...[]string) []string {
 	joined := slices.Concat(lists...)
 	size := 0

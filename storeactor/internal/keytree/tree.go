@@ -2,11 +2,11 @@ package keytree
 
 import "sync/atomic"
 
-// Ref is the reference of a key.
+// Ref is the type of the optional reference that a key has in addition to its data, usually a pointer.
 type Ref interface {
 	comparable
-	// Deleted reports whether Rank and Live leave the key out. The result must never change. It is not called on the zero
-	// value.
+	// Deleted reports whether Tree.Rank and Tree.Live leave the key out of their counts. The result for a given reference
+	// must never change. The tree does not call Deleted on the zero value.
 	Deleted() bool
 }
 
@@ -16,7 +16,7 @@ type NoRef struct{}
 // Deleted implements Ref.
 func (NoRef) Deleted() bool { return false }
 
-// countDeleted returns how many of the references are deleted.
+// countDeleted returns the number of non-zero references whose method Deleted returns true.
 func countDeleted[R Ref](refs ...R) (n int) {
 	var none R
 	for _, ref := range refs {
@@ -27,20 +27,23 @@ func countDeleted[R Ref](refs ...R) (n int) {
 	return n
 }
 
-// Tree maps each key to a few bytes of data and a reference; the zero R means no reference. It has no lock: one
-// goroutine changes a tree, while any number may read the copies that it has made.
+// Tree maps each key to a few bytes of data and a reference. The zero value of R means that a key has no reference. A
+// Tree has no lock. One goroutine may change a tree, while any number of goroutines read copies that were made with
+// Copy.
 type Tree[R Ref] struct {
 	root  *node[R]
 	owner uint64
 }
 
-// owners issues the numbers by which a tree knows the nodes that it does not share.
+// owners issues unique owner numbers. A tree marks the nodes that it shares with no other tree with its number, and may
+// change only those nodes in place.
 var owners atomic.Uint64
 
 // New returns an empty tree.
 func New[R Ref]() *Tree[R] { return &Tree[R]{root: &node[R]{}, owner: owners.Add(1)} }
 
-// Copy returns an independent tree in constant time. It counts as a change of t.
+// Copy returns an independent copy of the tree in constant time. Copy modifies t, so it needs the same exclusive access
+// to t as Set does.
 func (t *Tree[R]) Copy() *Tree[R] {
 	t.owner = owners.Add(2)
 	return &Tree[R]{root: t.root, owner: t.owner - 1}
@@ -49,7 +52,7 @@ func (t *Tree[R]) Copy() *Tree[R] {
 // Len returns the number of keys.
 func (t *Tree[R]) Len() int { return t.root.keys }
 
-// Live returns the number of keys that are not deleted.
+// Live returns the number of keys, not counting those whose reference reports Deleted.
 func (t *Tree[R]) Live() int { return t.root.keys - t.root.deleted }
 
 // Get looks a key up. The data is read-only, and valid until the tree changes.
@@ -69,7 +72,7 @@ func (t *Tree[R]) Get(key []byte) (data []byte, ref R, found bool) {
 	return r.data, ref, true
 }
 
-// Rank returns the number of keys that are less than key and not deleted.
+// Rank returns the number of keys that are less than key, not counting those whose reference reports Deleted.
 func (t *Tree[R]) Rank(key []byte) int {
 	n, rank := t.root, 0
 	for !n.leaf() {
@@ -83,8 +86,8 @@ func (t *Tree[R]) Rank(key []byte) int {
 	return rank + p.keys - countDeleted(n.refs[:p.refs]...)
 }
 
-// Ascend calls f for each key that is at least from, in order, until f returns false. Key and data are read-only, and
-// valid during the call. f must not change the tree.
+// Ascend calls f in order for each key that is greater than or equal to from, until f returns false. The key and the
+// data are read-only, and are valid only during the call of f. f must not change the tree.
 func (t *Tree[R]) Ascend(from []byte, f func(key, data []byte, ref R) bool) {
 	t.root.ascend(from, make([]byte, 0, editBytes/2), f)
 }
