@@ -1,4 +1,5 @@
-// Package metricset makes metrics and registers them together, so that each is named once.
+// Package metricset creates Prometheus metrics and registers them together, so that code need not list its metrics a
+// second time to register them.
 package metricset
 
 import (
@@ -7,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Set lists the metrics that were made through it. Others may be appended.
+// Set lists the metrics that its methods have created. Callers may append other collectors.
 type Set []prometheus.Collector
 
 func add[C prometheus.Collector](s *Set, c C) C {
@@ -35,7 +36,7 @@ func (s *Set) Histogram(name, help string, buckets []float64) prometheus.Histogr
 	return add(s, prometheus.NewHistogram(prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets}))
 }
 
-// Register registers all of them, unless r is nil.
+// Register registers all metrics of the set with r. It does nothing if r is nil.
 func (s *Set) Register(r prometheus.Registerer) (err error) {
 	if r == nil {
 		return nil
