@@ -12,20 +12,23 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// Most entries need memory in proportion to their size. Two operations need any amount for a few bytes: the deletion of
-// a range, and a put that keeps its key's value. A revision is one commit of the database, and is in memory until then.
+// Applying an entry usually takes memory in proportion to the entry's size. But two operations can take any amount of
+// memory for a request of a few bytes: the deletion of a range, and a put with ignore_value, which stores the key's
+// value again. A whole revision is written in one commit of the database, and stays in memory until that commit.
 const (
-	// A deleted key takes deletionKeyBytes, mostly in bbolt's transaction, and its length recordCopies times. That is
-	// measured, because bbolt hides its types.
+	// Until its commit, a deleted key takes deletionKeyBytes plus recordCopies times the key's length, mostly inside
+	// bbolt's transaction. Both numbers were measured, because bbolt does not export the types from which they could be
+	// computed.
 	deletionKeyBytes = 200
 	recordCopies     = 3
-	// keptValuesMin is how many puts that keep their value are worth a look at its size.
+	// keptValuesMin is the number of puts with ignore_value from which a request's values are measured in advance.
 	keptValuesMin = 4
 )
 
 func deletionBytes(key []byte) int64 { return deletionKeyBytes + recordCopies*int64(len(key)) }
 
-// replacementBytes is what withTombstone allocates for an entry, which may be nil. A packed key needs none of that.
+// replacementBytes estimates the memory that withTombstone allocates when the key of e is deleted. e may be nil. The
+// result is 0 for a key that is packed into a leaf of the index, because its deletion allocates no entry.
 func (e *keyEntry) replacementBytes() int64 {
 	if e == nil || !e.alive() || e.packable() {
 		return 0
@@ -33,7 +36,7 @@ func (e *keyEntry) replacementBytes() int64 {
 	return int64(unsafe.Sizeof(*e)) + grownBy(e.closed) + grownBy(e.live.versions)
 }
 
-// grownBy returns at most how many bytes an append to the list allocates.
+// grownBy returns an upper bound on the bytes that appending one element to list allocates.
 func grownBy[T generation | proto.Version](list []T) int64 {
 	if len(list) < cap(list) {
 		return 0
@@ -42,28 +45,31 @@ func grownBy[T generation | proto.Version](list []T) int64 {
 }
 
 const (
-	// tombstoneBytes is what a deleted key adds to the index and the checksums, until a compaction frees it.
+	// tombstoneBytes is the memory that deleting a key adds to the index and to the table of checksums, until a compaction
+	// frees it.
 	tombstoneBytes = 32
-	// spareBytes is what a deletion may take of the memory that even a full member leaves to clients.
+	// spareBytes is the memory that a deletion may use without a reserve. It comes out of the memory that a member leaves
+	// for clients' requests even when the member is full.
 	spareBytes = 14 << 20
 )
 
-// DeletionReserve estimates the memory that a member must keep free, so that any lease can end and all keys can be
-// deleted in parts.
+// DeletionReserve estimates the memory that a member must keep free for deletions. The amount is enough to revoke any
+// lease with its keys, and to delete all keys in a series of smaller requests.
 func DeletionReserve(s *State) int64 {
-	lasting := s.replacementBytes / 2 // the entries that are replaced free the other half
+	lasting := s.replacementBytes / 2 // only half, because the replaced entries are freed
 	leaseEnd := s.leaseEndBytes + min(lasting, s.leaseEndBytes)
 	return max(lasting+leaseEnd-spareBytes, 0) + tombstoneBytes*int64(s.Keys)
 }
 
-// ApplyCost lists the operations of a request that may need more memory than their size. It includes all branches of a
-// transaction.
+// ApplyCost lists the operations of a request that may need more memory than the request's size suggests: range
+// deletions, and puts with ignore_value. For a Txn, it includes the operations of all branches.
 type ApplyCost struct {
 	deleted    []schema.KeyRange
 	keptValues [][]byte
 }
 
-// ApplyCostOf returns those operations, and whether there are any.
+// ApplyCostOf returns the ApplyCost of a request. costly is true if the request has a range deletion, or at least
+// keptValuesMin puts with ignore_value.
 func ApplyCostOf(r *pb.InternalRaftRequest) (c ApplyCost, costly bool) {
 	c.addDeletion(r.DeleteRange)
 	c.addTxn(r.Txn)
@@ -93,7 +99,8 @@ func (c *ApplyCost) addTxn(t *pb.TxnRequest) {
 	}
 }
 
-// Bytes estimates the memory that every member needs for the operations. A key that several ranges delete counts once.
+// Bytes estimates the memory that each member needs to apply the operations. A key that lies in several of the deleted
+// ranges counts only once.
 func (c ApplyCost) Bytes(v *View) (total int64, err error) {
 	for _, key := range c.keptValues {
 		size, err := HeadBytes(v, key)
@@ -105,10 +112,11 @@ func (c ApplyCost) Bytes(v *View) (total int64, err error) {
 	return total + c.deletionBytes(&v.reader, math.MaxInt64), nil
 }
 
-// deletionBytes estimates the memory for the deletions. It stops counting once the estimate exceeds most.
+// deletionBytes estimates the memory for the range deletions. It stops counting once the estimate exceeds the argument
+// most.
 func (c ApplyCost) deletionBytes(r *reader, most int64) (total int64) {
 	slices.SortFunc(c.deleted, func(a, b schema.KeyRange) int { return bytes.Compare(a.From, b.From) })
-	var counted []byte // the ranges so far end here
+	var counted []byte // the end of the ranges that were counted so far
 	for _, keys := range c.deleted {
 		if bytes.Compare(keys.From, counted) < 0 {
 			keys.From = counted

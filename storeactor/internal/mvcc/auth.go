@@ -12,7 +12,8 @@ import (
 // AuthLoader is the type of storeactor.Config.LoadAuth.
 type AuthLoader func([]proto.BucketWrite) (proto.AuthPolicy, error)
 
-// LoadAuth builds the policy from the restored records. Without a loader the machine has no policy.
+// LoadAuth builds the auth policy from the auth records that were read from the database. If load is nil, the machine
+// has no policy.
 func (m *Machine) LoadAuth(load AuthLoader, r *Restored) error {
 	if load == nil {
 		return nil
@@ -29,7 +30,8 @@ func (m *Machine) setAuth(policy proto.AuthPolicy) {
 	m.auth, m.authEnabled, m.authRevision = policy, policy.Enabled(), policy.Revision()
 }
 
-// checkPermission checks an entry against the policy in force at its place in the log.
+// checkPermission checks an entry's request against the auth policy that is in force at the entry's position in the
+// log.
 func (m *Machine) checkPermission(r *pb.InternalRaftRequest) error {
 	if !m.authEnabled || m.auth == nil {
 		return nil
@@ -38,7 +40,8 @@ func (m *Machine) checkPermission(r *pb.InternalRaftRequest) error {
 	return m.auth.CheckEntry(who, r, &m.leases.leaseView)
 }
 
-// isAuthQuery reports whether r is one of the requests of the Auth service that etcd skips unless somebody waits.
+// isAuthQuery reports whether r is one of the read-only requests of the Auth service that etcd executes only on the
+// member where the client is waiting.
 func isAuthQuery(r *pb.InternalRaftRequest) bool {
 	return r.AuthStatus != nil || r.AuthUserGet != nil || r.AuthRoleGet != nil
 }

@@ -8,22 +8,25 @@ import (
 )
 
 const (
-	// countLogBytesMax bounds a countLog: 4,000 to 8,000 changes of 80-byte keys.
+	// countLogBytesMax bounds the memory of a countLog. A log that has filled up holds between 4,000 and 8,000 changes if
+	// the keys have 80 bytes.
 	countLogBytesMax = 1 << 20
 	// countChangeBytes is the size of a countChange without its key.
 	countChangeBytes = 40
 )
 
-// countLog lists the latest creations and deletions of keys, so that the count at a recent revision follows from the
-// current count. Every page of a list but the first is read at such a revision.
+// countLog lists the latest creations and deletions of keys. With that list, the number of keys in a range at a recent
+// revision can be derived from the current number, without a walk of the range. A paginated list needs this count for
+// every page but the first, because those pages are read at the first page's revision.
 //
-// A copy is immutable: the store appends only beyond the copy's length, and trims into a new array.
+// A copy of a countLog never changes. The store appends only beyond the copy's length, and moves the changes to a new
+// array when it trims the log.
 type countLog struct {
-	// since is the revision after which no change is missing.
+	// since is the oldest revision that the log can serve: the log has all changes after that revision.
 	since   proto.Revision
 	changes []countChange
 	bytes   int
-	// older serves the revisions before since.
+	// older is used to count keys at the revisions before since.
 	older *countMarks
 }
 
@@ -38,7 +41,7 @@ type countChange struct {
 	delta    int64
 }
 
-// add appends a change, and drops the older half of a full log.
+// add appends a change. If the log then exceeds countLogBytesMax, add drops the older half of the changes.
 func (l *countLog) add(key []byte, revision proto.Revision, delta int64) {
 	l.changes = append(l.changes, countChange{key, revision, delta})
 	l.bytes += countChangeBytes + len(key)
@@ -53,7 +56,8 @@ func (l *countLog) add(key []byte, revision proto.Revision, delta int64) {
 	l.changes = append(make([]countChange, 0, len(l.changes)), kept...)
 }
 
-// growth returns how many keys the range has gained after a revision, which must be at least since.
+// growth returns the number of keys that were created in the range after the given revision, less the number that were
+// deleted. The revision must be at least l.since.
 func (l *countLog) growth(keys schema.KeyRange, after proto.Revision) (n int64) {
 	for _, c := range slices.Backward(l.changes) {
 		if c.revision <= after {

@@ -9,27 +9,31 @@ import (
 )
 
 const (
-	// countMarksMax is how many lists of old revisions can be under way before a page has to walk the rest of its list.
+	// countMarksMax is how many paginated lists at old revisions can have a remembered count at once. If more lists are in
+	// progress, a page may have to walk all remaining keys of its list to count them.
 	countMarksMax = 256
-	// countMarkBytesMax bounds the two keys of a mark.
+	// countMarkBytesMax limits the total length of the two keys of a countMark. A count with longer keys is not
+	// remembered.
 	countMarkBytesMax = 4 << 10
 )
 
-// countMark is the number of keys that a range had at a past revision, which never changes.
+// countMark remembers the number of keys that a range had at a past revision. That number never changes.
 type countMark struct {
 	from, to string
 	at       proto.Revision
 	count    int64
 }
 
-// countMarks has the count of the last page of each list that the countLog no longer reaches. All states share it.
+// countMarks remembers the count of the latest page of each paginated list whose revision is too old for the countLog.
+// All published states share one countMarks.
 type countMarks struct {
 	mu sync.Mutex
-	// marks begins with the oldest.
+	// marks is ordered from the oldest mark to the newest.
 	marks []countMark
 }
 
-// take removes the mark of the nearest earlier page: of the same revision and end, and with the latest start.
+// take removes and returns the mark of the nearest earlier page of the same list. That is the mark with the same
+// revision and the same range end whose start is closest to keys.From without being greater.
 func (c *countMarks) take(keys schema.KeyRange, at proto.Revision) (mark countMark, found bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -60,11 +64,13 @@ func (c *countMarks) add(keys schema.KeyRange, at proto.Revision, count int64) {
 	c.marks = append(c.marks, countMark{from: string(keys.From), to: string(keys.To), at: at, count: count})
 }
 
-// livingLongAgo counts the keys of a range at a revision that the countLog does not reach. If an earlier page has left
-// a mark, it walks only the keys between the two pages, unless those are more than the range has.
+// livingLongAgo counts the keys that a range had at a revision that is too old for the countLog. If an earlier page of
+// the same list has left its count in a mark, livingLongAgo walks only the keys between the starts of the two pages,
+// and subtracts them from that count. If there is no mark, or the range itself has fewer keys, it walks the range.
 func (r *reader) livingLongAgo(keys schema.KeyRange, at proto.Revision) (count int64) {
 	mark, found := r.counts.older.take(keys, at)
-	passed := schema.NewKeyRange([]byte(mark.from), keys.From) // open-ended if this page starts at the byte 0
+	// If this page starts at the key "\x00", passed is open-ended, because that key as a range's end means "no end".
+	passed := schema.NewKeyRange([]byte(mark.from), keys.From)
 	switch {
 	case found && mark.from == string(keys.From):
 		count = mark.count

@@ -6,16 +6,18 @@ import (
 	"troupe/proto"
 )
 
-// largeCostDivisor gives the share of the credit from which a deletion or a request counts as large.
+// A deletion or a request counts as large if it needs more memory than the credit's limit divided by largeCostDivisor.
 const largeCostDivisor = 4
 
-// credit bounds in bytes what is on its way to the file.
+// credit tracks the memory of the changes that the store has executed, but that are not yet committed to the database.
+// HasCredit uses it to keep the store from getting too far ahead of the disk.
 type credit struct {
 	outstanding int64
-	// payload is the keys and values in it: what the file will grow by, roughly, without what memory takes for them.
+	// payload is the size of the keys and values of the uncommitted changes, without their overhead in memory. The
+	// database will grow by roughly this amount.
 	payload int64
 	sent    []creditEntry
-	// deletion is the entry of sent that has the most deletionBytes, until a checkpoint holds it.
+	// deletion is the element of sent that has the most deletionBytes. It is reset when a checkpoint commits that element.
 	deletion creditEntry
 }
 
@@ -33,7 +35,7 @@ func (c *credit) take(e creditEntry) {
 	}
 }
 
-// settle gives back what a checkpoint holds.
+// settle returns the credit for all changes up to the given raft index, which a checkpoint has committed.
 func (c *credit) settle(index proto.Index) {
 	n := 0
 	for n < len(c.sent) && c.sent[n].index <= index {
@@ -47,7 +49,7 @@ func (c *credit) settle(index proto.Index) {
 	}
 }
 
-// Charge counts the output of a turn as on its way to the file.
+// Charge counts the writes of one turn of the store against the credit, until a checkpoint commits them.
 func (m *Machine) Charge(o *Output) {
 	if o.Executed {
 		o.Bytes += BackendWriteOverhead
@@ -55,14 +57,17 @@ func (m *Machine) Charge(o *Output) {
 	}
 }
 
-// Outstanding is how many bytes are on their way to the file.
+// Outstanding returns the bytes of the changes that are executed, but not yet committed to the database.
 func (m *Machine) Outstanding() int64 { return m.credit.outstanding }
 
-// HasCredit reports whether a batch may be executed while at most limit bytes may be on their way to the file.
+// HasCredit reports whether the store may execute the batch b now, if at most limit bytes may be executed but not yet
+// committed to the database.
 //
-// One deletion can exceed any limit, and its commit can take seconds. If it counted, no other client could write
-// meanwhile. So the largest uncommitted deletion does not count against batches that need little memory. The peak stays
-// the same, because the deletion could also have come last. Another large request waits for the commit.
+// A single deletion can exceed any limit, and its commit can take seconds. If that deletion counted against the limit,
+// no other client could write during that time. So the largest uncommitted deletion does not count, provided that it is
+// large and that b needs little memory. This exception does not raise the peak memory, because the deletion could
+// equally have been the last of those writes. A batch that contains another large request has to wait for the
+// deletion's commit.
 func (m *Machine) HasCredit(b *proto.Batch, limit int64) bool {
 	c, large := &m.credit, limit/largeCostDivisor
 	if c.outstanding < limit {
@@ -79,7 +84,8 @@ func (m *Machine) HasCredit(b *proto.Batch, limit int64) bool {
 	return true
 }
 
-// costsMore reports whether a request may need more than so many bytes of memory beyond its own size.
+// costsMore reports whether applying a request may need more than the given bytes of memory, beyond the request's own
+// size.
 func (m *Machine) costsMore(r *pb.InternalRaftRequest, bytes int64) bool {
 	if r.LeaseRevoke != nil {
 		return m.leases.ends.bytes[proto.LeaseID(r.LeaseRevoke.ID)] > bytes

@@ -9,13 +9,19 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// The event of a deletion takes deletionEventBytes until it is encoded, and its key recordCopies times. While the
-// list of events grows, it exists twice, and the encoder has a list of half the size.
+// deletionEventBytes is the memory that the event of one deleted key takes until it is encoded, in addition to
+// recordCopies times the key's length. It is two and a half times the size of an Event, because the list of events
+// exists twice while it grows, and the encoder has another list of half that size.
 const deletionEventBytes = int(unsafe.Sizeof(proto.Event{})) * 5 / 2
 
-// EventsWithin is Events for a caller whose memory is bounded: a revision comes whole, and may delete any number of
-// keys. It ends before a revision whose deletions would take more than allowed. If that leaves no event, next is that
-// revision and memory what it needs. Otherwise memory is at most allowed, and is what the last revision has taken.
+// EventsWithin is like Events, but limits the memory for the deletions of one revision to allowed bytes. The limit is
+// needed because a revision is always returned whole, and may delete any number of keys. EventsWithin stops before the
+// first revision that would exceed the limit. The result memory depends on where it stops:
+//
+//   - If it stops before such a revision and has no earlier events, next is that revision, and memory is the amount
+//     that the revision needs.
+//   - If it stops before such a revision and has earlier events, memory is 0.
+//   - Otherwise memory is the amount for the last revision with deletions, which is at most allowed.
 func (v *View) EventsWithin(r schema.KeyRange, from, through proto.Revision, bytes, allowed int) (
 	events []proto.Event, next proto.Revision, memory int, err error) {
 	through = min(through, v.revision)
@@ -40,8 +46,8 @@ func (v *View) EventsWithin(r schema.KeyRange, from, through proto.Revision, byt
 	return c.events, c.next, c.deletions.bytes, nil
 }
 
-// deletionMeter adds up the memory for the deletions of one revision. Beyond what is allowed they are only counted.
-// The zero value allows any amount.
+// deletionMeter adds up the memory for the deletion events of one revision. Once the total exceeds allowed, the
+// collector only counts further deletions, and builds no events for them. The zero value allows any amount.
 type deletionMeter struct {
 	revision       proto.Revision
 	bytes, allowed int
@@ -49,8 +55,9 @@ type deletionMeter struct {
 
 func (d *deletionMeter) exceeded() bool { return d.allowed > 0 && d.bytes > d.allowed }
 
-// spareEvents returns by how many events a full list of n should grow. append would grow a long list by a quarter at a
-// time, and so copy each event five times. The list doubles instead, as far as the allowed memory covers that.
+// spareEvents returns by how many elements a full list of n events should grow. append would grow a long list by only a
+// quarter at a time, and so would copy each event five times. spareEvents doubles the list instead, as far as the
+// allowed memory permits.
 func (d *deletionMeter) spareEvents(n int) int {
 	return max(min(n, (d.allowed-d.bytes)/deletionEventBytes), 1)
 }
@@ -76,5 +83,6 @@ func (c *collector) beforeLargeRevision() (events []proto.Event, next proto.Revi
 	return nil, large, c.deletions.bytes, nil
 }
 
-// Stored reports whether the database holds a revision, so that the memory of its commit is free again.
+// Stored reports whether a revision has been committed to the database, so that the memory for its commit is free
+// again.
 func (s *State) Stored(revision proto.Revision) bool { return revision <= s.stored }

@@ -6,11 +6,12 @@ import (
 	"troupe/proto"
 )
 
-// There are two ways to the next events of a range. A walk of the index costs a step for each key of the range, and a
-// scan of the log one for each change outside it. Neither number is known beforehand, so they take turns of doubling
-// length, and the first to finish wins. A search therefore costs a few times the cheaper way, at any size of the range.
+// There are two ways to find the next events of a key range. A walk of the index costs one step for each key in the
+// range. A scan of all changes in revision order costs one step for each change outside the range. Neither number is
+// known in advance. So the search alternates between the two methods, in turns that double in length, until one method
+// finishes. A search therefore costs only a few times as much as the cheaper method, whatever the size of the range.
 
-// search collects the events from a revision on.
+// search collects the events of the collector's range, beginning at the revision from.
 func (c *collector) search(from proto.Revision) {
 	changed := changedEntries{from: from, through: c.through}
 	walked := 0
@@ -34,8 +35,8 @@ func (c *collector) search(from proto.Revision) {
 	c.addChanges(changesByIndex(changed.entries, changed.from, c.through))
 }
 
-// scanTurn scans the log until the search has skipped that many changes, and reports whether the search is over. If
-// not, c.next is where it goes on.
+// scanTurn scans the changes in revision order until the search has skipped skippedMax changes outside the range. It
+// reports whether the search is finished. If the search is not finished, c.next is the revision at which it continues.
 func (c *collector) scanTurn(from proto.Revision, skippedMax int) bool {
 	c.next = 0
 	c.skippedMax = skippedMax
@@ -44,12 +45,13 @@ func (c *collector) scanTurn(from proto.Revision, skippedMax int) bool {
 	return c.err != nil || c.next == 0 || c.next > c.through || filled || c.skipped >= eventScanMax
 }
 
-// changedEntries gathers the index entries that change between two revisions. To bound its memory, it lowers through.
+// changedEntries collects the index entries of the keys that have a change in the revisions from to through. If it
+// collects too many entries, it lowers through to bound its memory.
 type changedEntries struct {
 	from, through proto.Revision
 	entries       []*keyEntry
 	copier        entryCopier
-	// kept is how many entries were left when through was last lowered.
+	// kept is the number of entries that remained the last time that through was lowered.
 	kept int
 }
 
@@ -65,7 +67,8 @@ func (s *changedEntries) add(lent *keyEntry) {
 	}
 }
 
-// oneLargeRevision reports whether through cannot be lowered any further. A scan finds that revision at once.
+// oneLargeRevision reports whether a single revision has too many changes, so that through cannot be lowered any
+// further. A scan in revision order finds that revision at once.
 func (s *changedEntries) oneLargeRevision() bool {
 	return s.from == s.through && len(s.entries) > eventChangesMax
 }

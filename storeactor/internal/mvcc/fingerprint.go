@@ -12,31 +12,35 @@ import (
 	"troupe/storeactor/internal/valuecache"
 )
 
-// Members compare their data at each start, so that must cost far less than HashKV, which reads the whole database. A
-// digest covers every key with the revision of its last change, which the index has in memory. Of the values it reads
-// only the newest, because two histories that have parted differ in what was written last.
+// Members compare their data at each start. That comparison must cost far less than HashKV, which reads the whole
+// database, so it uses a digest. A digest covers every key and the revision of the key's last change, both of which the
+// index has in memory. Of the values, a digest reads only the newest, because two members whose data has diverged
+// differ in what was written last.
 //
-// Unlike HashKV, it depends only on what a read at that revision returns, and not on how far a member has compacted.
+// Unlike HashKV, a digest depends only on what a read at the digest's revision returns. It does not depend on how far a
+// member has compacted.
 
 const (
-	// A digest covers so many values, the newest first, until it has read digestBytesMax. Members of different releases
-	// compare digests, so neither number may change.
+	// A digest covers up to digestValuesMax values, newest first, and stops earlier once it has read digestBytesMax.
+	// Members of different releases compare their digests, so neither number may ever change.
 	digestValuesMax = 10_000
 	digestBytesMax  = 4 << 20
 
-	// digestBufferBytes lets one call of the CRC cover many keys.
+	// digestBufferBytes is how many bytes of keys are collected for one call of the CRC function.
 	digestBufferBytes = 32 << 10
 
-	// A walk rests after so many keys or values, which take about half a millisecond.
+	// A digest's computation calls its rest function, which may pause, after this many keys or values. Either number takes
+	// about half a millisecond.
 	keysPerRest   = 8192
 	valuesPerRest = 256
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// DigestKey names a digest, which never changes until a leader's snapshot replaces the history.
+// DigestKey identifies a digest, so that the digest can be cached. The digest at a given revision never changes, unless
+// a snapshot from the leader replaces the store's data.
 type DigestKey struct {
-	// history is the cache, which is replaced with it.
+	// history identifies the store's data through its value cache, which is replaced whenever a snapshot is installed.
 	history weak.Pointer[valuecache.Cache]
 	at      proto.Revision
 }
@@ -44,8 +48,9 @@ type DigestKey struct {
 // DigestKeyOf returns the key of a view's digest at a revision.
 func DigestKeyOf(v *View, at proto.Revision) DigestKey { return DigestKey{weak.Make(v.cache), at} }
 
-// Digest returns the digest of the keys at a revision. It calls rest between its pieces of work. Errors: ErrCompacted,
-// ErrFutureRevision, those of a read and of rest.
+// Digest returns a checksum of the keys that exist at the given revision, and of their newest values. It calls rest at
+// intervals, so that the caller can pause or abort the work. It returns ErrCompacted, ErrFutureRevision, the error of a
+// read, or the error of rest.
 func Digest(v *View, at proto.Revision, rest func() error) (sum uint32, err error) {
 	if !HasIndex(v.state) {
 		return 0, dbfile.ErrViewCutOff
@@ -88,8 +93,9 @@ func Digest(v *View, at proto.Revision, rest func() error) (sum uint32, err erro
 	return sum, nil
 }
 
-// NewestRecord returns the last put up to a revision whose key has not changed since. A compaction keeps such a record,
-// so it can be compared where that revision cannot. The result is zero if there is none.
+// NewestRecord returns the checksum of the newest put at or below the revision upTo whose key has not changed since.
+// The result is zero if there is no such put. A compaction keeps such a record, so members can compare the record even
+// if the revision upTo is compacted.
 func NewestRecord(v *View, upTo proto.Revision, rest func() error) (proto.RecordSum, error) {
 	if !HasIndex(v.state) {
 		return proto.RecordSum{}, dbfile.ErrViewCutOff
@@ -106,7 +112,8 @@ func NewestRecord(v *View, upTo proto.Revision, rest func() error) (proto.Record
 	return Record(v, newest)
 }
 
-// Record returns the checksum of a put. The result is zero if the view does not hold that put.
+// Record returns the checksum of the record that the put with the given version has stored. The result is zero if the
+// view does not have that record.
 func Record(v *View, version proto.Version) (proto.RecordSum, error) {
 	record, found, err := v.record(version)
 	if err != nil || !found {
@@ -115,11 +122,12 @@ func Record(v *View, version proto.Version) (proto.RecordSum, error) {
 	return proto.RecordSum{Version: version, Sum: crc32.Checksum(record, castagnoli)}, nil
 }
 
-// eachKeyAt calls f for the keys that exist at a revision, in order. The key is valid during the call.
+// eachKeyAt calls f in key order for each key that exists at the given revision. The key is valid only during the call
+// of f.
 func (v *View) eachKeyAt(at proto.Revision, rest func() error, f func(key []byte, version proto.Version)) (err error) {
 	walked := 0
 	v.tree.Ascend(nil, func(e *keyEntry) bool {
-		// The empty key is the marker of a restore with a bump, which no client can read.
+		// Skip the empty key. It is the marker of a restore with --bump-revision, and no client can read it.
 		if found, exists := e.get(at); exists && len(e.key) > 0 {
 			f(e.key, found.version)
 		}
@@ -131,7 +139,7 @@ func (v *View) eachKeyAt(at proto.Revision, rest func() error, f func(key []byte
 	return err
 }
 
-// record reads a put without filling the cache.
+// record reads the record of a put, without adding it to the value cache.
 func (v *View) record(version proto.Version) (_ []byte, found bool, _ error) {
 	if record := v.recent.find(version); record != nil {
 		return record, true, nil
@@ -139,10 +147,10 @@ func (v *View) record(version proto.Version) (_ []byte, found bool, _ error) {
 	return v.lookup(version)
 }
 
-// newestVersions collects the digestValuesMax highest versions.
+// newestVersions collects the digestValuesMax highest of the versions that are added to it.
 type newestVersions struct {
 	versions []proto.Version
-	// dropped is the highest version that is known not to be among them.
+	// dropped is the highest version that was discarded as too old. Versions up to dropped are ignored.
 	dropped proto.Version
 }
 
@@ -155,7 +163,8 @@ func (n *newestVersions) add(version proto.Version) {
 	}
 }
 
-// thin drops about the older half. Sorting instead would take most of a digest's time if later keys are newer.
+// thin drops about the older half of the versions, using the median of a sample. Sorting the versions instead would
+// take most of a digest's time if the keys were written in ascending order.
 func (n *newestVersions) thin() {
 	var sample []proto.Version
 	for i := 0; i < len(n.versions); i += digestValuesMax / 16 {
@@ -177,7 +186,7 @@ func (n *newestVersions) thin() {
 	n.versions = slices.DeleteFunc(n.versions, func(version proto.Version) bool { return !middle.Less(version) })
 }
 
-// sort puts the versions in ascending order, and drops the excess.
+// sort puts the versions in ascending order, and keeps only the highest digestValuesMax.
 func (n *newestVersions) sort() {
 	slices.SortFunc(n.versions, schema.CompareVersions)
 	if excess := len(n.versions) - digestValuesMax; excess > 0 {

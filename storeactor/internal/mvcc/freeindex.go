@@ -1,10 +1,12 @@
 package mvcc
 
-// FreeIndex makes space for the index of a snapshot. The machine must not execute or compact anything afterwards.
+// FreeIndex drops the machine's index, to free memory for the index of a snapshot that is about to be installed. The
+// machine must not execute or compact anything afterwards.
 func (m *Machine) FreeIndex() {
 	m.tree = nil
 	m.tally.due = nil
 }
 
-// HasIndex reports whether the keys of a state can be read. If not, the next state that applies anything has them.
+// HasIndex reports whether a state has an index, without which its keys cannot be read. A state lacks the index only
+// while a snapshot is being installed. The next state with a higher applied index has an index again.
 func HasIndex(s *State) bool { return s.tree != nil }

@@ -9,23 +9,25 @@ import (
 	"troupe/storeactor/internal/keytree"
 )
 
-// keyTree is the ordered index of all keys, including deleted ones until a compaction drops them. It copies on write,
-// so any number of goroutines may read a published copy without a lock while the store changes its own.
+// keyTree is the ordered index of all keys. It includes deleted keys until a compaction drops them. The tree copies on
+// write, so any number of goroutines may read a published copy without a lock, while the store changes its own copy.
 //
-// Most keys have one life, ended or not, with few versions. Such a key is packed: its numbers are encoded in the
-// tree's leaf, where the garbage collector need not follow them, and its keyEntry exists only while somebody looks at
-// it. For any other key, the leaf refers to the entry.
+// Most keys were created only once, may have been deleted since, and have few versions. Such a key is packed: the
+// numbers of its entry are encoded in the bytes of the tree's leaf, where the garbage collector has no pointers to
+// follow. A keyEntry for a packed key exists only while a reader uses it. For any other key, the leaf has a pointer to
+// the keyEntry.
 type keyTree keytree.Tree[*keyEntry]
 
-// buried is the reference of every packed key that is deleted. It only tells the tree not to count the key.
+// buried is the placeholder that the tree stores as the reference of every packed key that is deleted. Its only purpose
+// is to keep the tree from counting the key as live.
 var buried = new(keyEntry)
 
-// isPacked reports whether a key with that reference has its entry in the leaf.
+// isPacked reports whether a key with the given reference is packed, so that its entry is encoded in the tree's leaf.
 func isPacked(ref *keyEntry) bool { return ref == nil || ref == buried }
 
 func (t *keyTree) keys() *keytree.Tree[*keyEntry] { return (*keytree.Tree[*keyEntry])(t) }
 
-// Copy returns a tree that later changes of t do not affect. That of a freed index is nil too.
+// Copy returns a tree that later changes of t do not affect. If t is nil because the index was freed, Copy returns nil.
 func (t *keyTree) Copy() *keyTree {
 	if t == nil {
 		return nil
@@ -46,7 +48,7 @@ func (t *keyTree) Set(e *keyEntry) {
 	t.keys().Set(e.key, e.appendPacked(buffer[:0]), e.packedRef())
 }
 
-// SetDeleted replaces a living entry by that after a deletion at v.
+// SetDeleted records the deletion of a key at version v. e is the key's current entry, which must be alive.
 func (t *keyTree) SetDeleted(e *keyEntry, v proto.Version) {
 	if !e.packable() {
 		t.Set(e.withTombstone(v))
@@ -62,7 +64,7 @@ func (t *keyTree) SetDeleted(e *keyEntry, v proto.Version) {
 // Delete removes the entry of a key.
 func (t *keyTree) Delete(key []byte) { t.keys().Delete(key) }
 
-// Get returns the entry of a key, which the caller may keep, or nil.
+// Get returns the entry of a key, or nil if the index does not have the key. The caller may keep the entry.
 func (t *keyTree) Get(key []byte) *keyEntry {
 	packed, e, found := t.keys().Get(key)
 	if found && isPacked(e) {
@@ -71,8 +73,9 @@ func (t *keyTree) Get(key []byte) *keyEntry {
 	return e
 }
 
-// Ascend calls f for each entry from a key on, in order, until f returns false. Entries are lent: a packable one and
-// its key are overwritten by the next. To keep one, use entryCopier.
+// Ascend calls f in key order for each entry, beginning at the key from, until f returns false. The entries are only
+// lent to f: the entry of a packed key, including the key's bytes, is overwritten for the next call. To keep an entry,
+// copy it with entryCopier.
 func (t *keyTree) Ascend(from []byte, f func(e *keyEntry) bool) {
 	var lent unpackedEntry
 	t.keys().Ascend(from, func(key, packed []byte, e *keyEntry) bool {
@@ -93,7 +96,8 @@ func (e *keyEntry) packable() bool {
 	return len(e.closed) == 1 && len(e.closed[0].versions) <= packedEndedMax
 }
 
-// packedRef returns the reference of a packable entry.
+// packedRef returns the reference that the tree stores for a packed key: nil if the key is alive, and buried if it is
+// deleted.
 func (e *keyEntry) packedRef() *keyEntry {
 	if e.alive() {
 		return nil
@@ -101,13 +105,16 @@ func (e *keyEntry) packedRef() *keyEntry {
 	return buried
 }
 
-// packedBytesMax is the size of a count, two varints for the key and for each version, and a lease.
+// packedBytesMax is the largest size of a packed entry. It has one byte for the number of versions, two varints for the
+// key's creation revision and version number, two varints for each version, and 8 bytes for the lease.
 const packedBytesMax = 1 + (2+2*packedEndedMax)*binary.MaxVarintLen64 + 8
 
-// packedUnleased is the bit of the count that holds keyEntry.unleased.
+// packedUnleased is the bit that stores keyEntry.unleased in the first byte of a packed entry. The other bits of that
+// byte are the number of versions.
 const packedUnleased = 0x80
 
-// appendPacked encodes a packable entry without its key. Lease IDs are large numbers, so they are not varints.
+// appendPacked appends the encoding of a packable entry, without its key. The lease ID takes a fixed 8 bytes, because
+// lease IDs are too large to profit from a varint.
 func (e *keyEntry) appendPacked(to []byte) []byte {
 	to = e.generation(0).appendPacked(to, e.unleased)
 	if e.lease != 0 {
@@ -116,7 +123,8 @@ func (e *keyEntry) appendPacked(to []byte) []byte {
 	return to
 }
 
-// appendPacked encodes each main revision relative to the one before it, and the first to the creation.
+// appendPacked appends the encoding of a generation. Each version's main revision is encoded as the distance from the
+// previous version's. For the first version, it is the distance from the key's creation revision.
 func (g *generation) appendPacked(to []byte, unleased bool) []byte {
 	before := g.created.Main
 	count := byte(len(g.versions))
@@ -132,14 +140,16 @@ func (g *generation) appendPacked(to []byte, unleased bool) []byte {
 	return to
 }
 
-// unpackedEntry is a packable entry and its versions in one allocation.
+// unpackedEntry holds the decoded entry of a packed key together with its versions, so that both take only one
+// allocation.
 type unpackedEntry struct {
 	keyEntry
 	ended    [1]generation
 	versions [packedEndedMax]proto.Version
 }
 
-// unpack overwrites u, which must be zero or unpacked before, with what appendPacked has encoded.
+// unpack decodes the output of appendPacked into u, and returns the entry. u must be zero, or must have been filled
+// only by earlier calls of unpack.
 func (u *unpackedEntry) unpack(key, packed []byte, ref *keyEntry) *keyEntry {
 	count := int(packed[0] &^ packedUnleased)
 	u.unleased = packed[0]&packedUnleased != 0
@@ -164,7 +174,8 @@ func (u *unpackedEntry) unpack(key, packed []byte, ref *keyEntry) *keyEntry {
 	return &u.keyEntry
 }
 
-// ownClosed returns the closed generations of an entry that may be lent, for an entry that stays.
+// ownClosed returns e.closed in a form that a long-lived entry may keep. If e belongs to a packed key, its memory may
+// be reused for the next key, so ownClosed returns a copy.
 func (e *keyEntry) ownClosed() []generation {
 	if e.alive() || !e.packable() {
 		return e.closed
@@ -174,17 +185,19 @@ func (e *keyEntry) ownClosed() []generation {
 	return []generation{ended}
 }
 
-// packedNumber returns the varint at an offset and the offset behind it. Unlike binary.Uvarint it is inlined.
+// packedNumber decodes the varint at the offset at, and returns its value and the offset after it. Unlike
+// binary.Uvarint, it can be inlined.
 func packedNumber(packed []byte, at int) (n int64, next int) {
 	n = int64(packed[at])
-	for shift := 7; packed[at] >= 0x80; shift += 7 { // the 1 cancels the continuation bit of the byte before
+	for shift := 7; packed[at] >= 0x80; shift += 7 { // subtracting 1 below cancels the previous byte's continuation bit
 		at++
 		n += (int64(packed[at]) - 1) << (shift & 63)
 	}
 	return n, at + 1
 }
 
-// entryCopier turns lent entries into entries that may be kept. Its copies share allocations.
+// entryCopier copies the temporary entries that a walk of the index passes to its callback, so that they can be kept.
+// Many copies share one allocation.
 type entryCopier struct {
 	entries     slab[keyEntry]
 	generations slab[generation]

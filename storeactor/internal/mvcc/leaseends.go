@@ -2,15 +2,17 @@ package mvcc
 
 import "troupe/proto"
 
-// leaseEndBytesMin is the memory from which the end of a lease counts. Any member has that much to spare.
+// leaseEndBytesMin is the least memory for deleting a lease's keys that leaseEnds treats as large. Every member can
+// spare a smaller amount without a reserve.
 const leaseEndBytesMin = 1 << 20
 
-// leaseEnds knows how much memory the deletion of each lease's keys will take. An expiry cannot be refused, so a member
-// keeps free what the largest needs. The store commits one large deletion before it executes the next.
+// leaseEnds tracks, for each lease, how much memory the deletion of the lease's keys will take. A member cannot reject
+// the expiry of a lease, so it keeps enough memory free for the largest lease. That is enough for several expiries too,
+// because the store commits one large deletion before it executes the next.
 type leaseEnds struct {
 	bytes map[proto.LeaseID]int64
 	large map[proto.LeaseID]struct{}
-	// most is the largest of the large. It may be too high while shrunk is set.
+	// most is the highest amount of any lease in the set large. It may be too high while shrunk is true.
 	most   int64
 	shrunk bool
 }

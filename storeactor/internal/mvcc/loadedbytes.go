@@ -7,22 +7,26 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// measuredKeysMax is how many keys of a range LoadedBytes looks at. The gateway guesses the size of a longer one.
+// measuredKeysMax is how many keys of a range LoadedBytes measures. The gateway has to guess the size of a range with
+// more keys.
 const measuredKeysMax = 16
 
-// valueSizes returns the size of the values in a range, which may be one key. Revision 0 is the current one.
+// valueSizes is a function that returns the total size of the values in a range, or the size of one key's value.
+// Revision 0 means the current revision.
 type valueSizes func(key, end []byte, revision int64) int64
 
-// LoadsValues reports whether LoadedBytes can be above 0. It looks only at the request.
+// LoadsValues reports whether a request may return or store again any stored values, so that LoadedBytes can be above
+// 0. It inspects only the request.
 func LoadsValues(r *pb.InternalRaftRequest) bool {
 	return valueSizes(func(_, _ []byte, _ int64) int64 { return 1 }).ofRequest(r) > 0
 }
 
-// LoadedBytes estimates the memory for the stored values that a write returns or keeps. It reads none of them.
+// LoadedBytes estimates the memory for the stored values that a write request returns, or stores again because of
+// ignore_value. It looks up the sizes of those values, but does not read the values.
 func LoadedBytes(v *View, r *pb.InternalRaftRequest) (bytes int64, err error) {
 	bytes = valueSizes(func(key, end []byte, revision int64) (total int64) {
 		at, refusal := v.readRevision(proto.Revision(revision), v.revision)
-		if refusal != nil || err != nil { // apply reports the refusal
+		if refusal != nil || err != nil { // a compacted or future revision is reported when the entry is applied
 			return 0
 		}
 		visited := 0

@@ -4,32 +4,37 @@ import (
 	"troupe/proto"
 )
 
-// A write reserves memory for the values that it will return, as they are before it is proposed. They may be far larger
-// when it is applied. Suppose 1,500 small transactions wait in raft, and each returns a key that does not exist yet. A
-// put of 1.4 MB overtakes them, and their responses would take 2 GB within a few turns.
+// Before a write is proposed, its handler reserves memory for the values that the write will return, at their current
+// sizes. But the values may be far larger when the write is applied. Suppose that 1,500 small transactions are waiting
+// in raft, and that each returns a key that does not exist yet. A put of 1.4 MB to that key is applied before them.
+// Their responses would then take 2 GB within a few turns of the store.
 //
-// So the store borrows a response from the budget if it exceeds its reservation by LargeValueBytes, below which nothing
-// is reserved. Responses share one copy of a large value, which is borrowed once. If so many keys have grown that the
-// loans exceed responseFreeBytes, the budget may refuse. The write is then applied, and only its response fails.
+// So the store itself charges a response to the Budget if the response exceeds its reservation by more than
+// LargeValueBytes. (Handlers reserve nothing below that size.) Such a charge is called a loan. Responses share one copy
+// of each large value, and that copy is charged only once. If so many values have grown that the loans exceed
+// responseFreeBytes, the Budget may reject a further loan. The write is then still applied, and only its response
+// fails.
 //
-// A loan lasts until the handler has woken, and has charged the response itself. The store does not learn of that, so
-// it returns a loan at the second call of AgeLoans.
+// A loan is needed until the handler has woken up and has charged the response itself. The store is not told when that
+// happens. So the store returns each loan at the second call of AgeLoans after the loan was made.
 
-// loans is what the store has borrowed for responses.
+// loans tracks the memory that the store has charged to the Budget for responses that exceed their reservations.
 type loans struct {
 	recent, older loanPeriod
-	// read are the large values that the present entry has read, by their first byte, up to responseFreeBytes.
+	// read has the large values that the current entry has read, keyed by the address of their first byte. No further
+	// value is added once they total responseFreeBytes.
 	read      map[*byte]proto.Version
 	readBytes int
 }
 
-// loanPeriod is what was borrowed between two calls of AgeLoans. bytes includes the values.
+// loanPeriod has the loans that were made between two calls of AgeLoans. bytes is their total, and includes the size of
+// the shared large values in the map values.
 type loanPeriod struct {
 	bytes  int64
 	values map[proto.Version][]byte
 }
 
-// find returns the copy of a version that responses hold, or nil.
+// find returns the copy of a version's value that recent responses share, or nil if there is none.
 func (l *loans) find(v proto.Version) []byte {
 	if record := l.recent.values[v]; record != nil {
 		return record
@@ -37,7 +42,8 @@ func (l *loans) find(v proto.Version) []byte {
 	return l.older.values[v]
 }
 
-// note remembers a value that the response may refer to.
+// note remembers a value that the current entry has read, if the value is large. borrow can then recognize the value in
+// the entry's response.
 func (l *loans) note(v proto.Version, record []byte) {
 	if len(record) < LargeValueBytes || l.readBytes >= responseFreeBytes {
 		return
@@ -49,7 +55,7 @@ func (l *loans) note(v proto.Version, record []byte) {
 	l.readBytes += len(record)
 }
 
-// endEntry forgets what an entry has read.
+// endEntry forgets the values that the current entry has read.
 func (l *loans) endEntry() {
 	if l.readBytes > 0 {
 		clear(l.read)
@@ -57,7 +63,8 @@ func (l *loans) endEntry() {
 	}
 }
 
-// borrow charges what a response does not share with earlier ones, and reports whether the budget has allowed that.
+// borrow charges the size of a response to the budget, except for the large values that the response shares with
+// earlier responses. It returns false if the budget has rejected the charge.
 func (l *loans) borrow(budget Budget, body *proto.Body) bool {
 	bytes := int64(0)
 	shared := map[proto.Version][]byte{}
@@ -90,7 +97,9 @@ func (l *loans) borrow(budget Budget, body *proto.Body) bool {
 	return true
 }
 
-// cover returns the response to a write if its memory is reserved, charged already, or can be borrowed.
+// cover makes sure that the memory of a write's response is accounted for. It returns the response if the memory was
+// reserved, is charged already, or can be charged now as a loan. Otherwise it releases the response, and returns
+// ErrAnswerTooLarge.
 func (m *Machine) cover(c *proto.Command, result *proto.Result) (*proto.Result, error) {
 	if result.Body.Len() <= c.Reserved+LargeValueBytes || m.answers.own > 0 || !LoadsValues(c.Request) ||
 		m.loans.borrow(m.answers.budget, &result.Body) {
@@ -102,12 +111,13 @@ func (m *Machine) cover(c *proto.Command, result *proto.Result) (*proto.Result, 
 	return nil, errResponseTooLarge(m.revision)
 }
 
-// HasLoans reports whether AgeLoans must be called again.
+// HasLoans reports whether memory is still charged for responses, so that AgeLoans must be called again.
 func (m *Machine) HasLoans() bool {
 	return m.loans != nil && m.loans.recent.bytes+m.loans.older.bytes > 0
 }
 
-// AgeLoans returns what was borrowed before its previous call, except for the values that were used again since.
+// AgeLoans gives back to the Budget the memory that was charged for responses before the previous call of AgeLoans. A
+// shared value stays charged if a response has used it again since that call.
 func (m *Machine) AgeLoans() {
 	l := m.loans
 	if l.older.bytes > 0 {

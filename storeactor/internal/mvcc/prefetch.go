@@ -10,8 +10,9 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// Prefetch reads the pages of some versions together, if the database does not seem to be cached. One after the other,
-// each record would wait for the disk once per page, and hold a processor meanwhile.
+// Prefetch requests the database pages of the given versions from the disk all at once. It does nothing if the database
+// seems to be in the page cache. Without Prefetch, reading each record would wait for the disk once per page, and each
+// such page fault would occupy one of Go's processors.
 func Prefetch(view dbfile.FileView, versions iter.Seq[proto.Version], deleting bool) {
 	file, ok := view.(dbfile.Prefetcher)
 	if !ok || !file.Paging() {
@@ -25,5 +26,5 @@ func Prefetch(view dbfile.FileView, versions iter.Seq[proto.Version], deleting b
 	file.Prefetch(proto.BucketKey, keys, deleting)
 }
 
-// FileOf returns the handle through which a view reads the database.
+// FileOf returns the read transaction through which a view reads the database.
 func FileOf(v *View) dbfile.FileView { return v.file }

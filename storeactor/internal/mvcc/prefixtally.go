@@ -8,44 +8,49 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// prefixTally follows the use of the prefixes that have a quota. The zero value has none.
+// prefixTally tracks how many bytes each prefix with a quota uses. The zero value tracks no prefix.
 //
-// What a write adds is known when it is executed. What a compaction frees is not: the index has no sizes, and looking
-// them up could make the store wait for the disk. So a prefix is counted beside the store at the start, and again after
-// each compaction that took something from it. Until that count ends, its use stays too high.
+// The tally adds the size of each write when the store executes the write. It cannot subtract compacted records in the
+// same way, because the index has no sizes, and looking them up could make the store wait for the disk. So a job
+// outside the store's turns counts each prefix at the start, and again after each compaction that has removed some of
+// the prefix's records. Until that count ends, the prefix's use is too high.
 type prefixTally struct {
 	prefixes []*talliedPrefix
-	// due are the prefixes that wait for a count, and counting is the one count under way.
+	// due lists the prefixes that are waiting to be counted. counting is the count that is running, or nil. Only one count
+	// runs at a time.
 	due      []*talliedPrefix
 	counting *PrefixCount
-	// published is the immutable copy that states share; nil after a change.
+	// published is the immutable copy of the quotas and their use that published states share. Any change resets it to
+	// nil.
 	published []keyspace.PrefixQuotaUse
 }
 
 type talliedPrefix struct {
 	keyspace.PrefixQuotaUse
-	// added is what was written since its last count began.
+	// added is the number of bytes that were written to the prefix since its last count began.
 	added int64
-	// stale says that it is to be counted when the next compaction of the index ends.
+	// stale is true if the prefix must be counted again when the next compaction of the index ends.
 	stale bool
 }
 
-// PrefixCount adds up what one prefix took when the count began. It keeps that index, so it ends however fast keys are
-// added. It belongs to one goroutine at a time.
+// PrefixCount adds up the bytes that one prefix used when the count began. It walks a copy of the index from that time,
+// so the count ends however fast clients add keys. Only one goroutine may use a PrefixCount at a time.
 type PrefixCount struct {
-	prefix *talliedPrefix // the store's
+	prefix *talliedPrefix // belongs to the store actor, so the counting job must not access it
 	tree   *keyTree
 	walk   *KeyspaceWalk
 }
 
-// Piece is KeyspaceWalk.Piece. The view must be no older than the count, and is of no other use afterwards.
+// Piece counts the next part of the prefix, as KeyspaceWalk.Piece does. The view must be no older than the start of the
+// count. Piece replaces the view's index by the count's copy, so the view must not be used for anything else
+// afterwards.
 func (c *PrefixCount) Piece(v *View, most int) (done bool, err error) {
 	v.tree = c.tree
 	return c.walk.Piece(v, most)
 }
 
-// SetPrefixQuotas replaces the quotas. A prefix that had one keeps its use, whatever its new limit, and so stays
-// enforced. The use of any other is unknown until it is counted.
+// SetPrefixQuotas replaces all prefix quotas. A prefix that already had a quota keeps its known use even if its limit
+// changes, so its quota stays enforced. The use of a new prefix is unknown until the prefix has been counted.
 func (m *Machine) SetPrefixQuotas(quotas []keyspace.PrefixQuota) {
 	t := &m.tally
 	before := t.prefixes
@@ -64,7 +69,8 @@ func (m *Machine) SetPrefixQuotas(quotas []keyspace.PrefixQuota) {
 	t.due = slices.DeleteFunc(t.due, func(p *talliedPrefix) bool { return !slices.Contains(t.prefixes, p) })
 }
 
-// NextPrefixCount begins a count. It returns nil if none is due, one is under way, or the index has been freed.
+// NextPrefixCount begins the count of the next prefix that is waiting for one. It returns nil if no prefix is waiting,
+// if a count is running, or if the index has been freed.
 func (m *Machine) NextPrefixCount() *PrefixCount {
 	t := &m.tally
 	if len(t.due) == 0 || t.counting != nil || m.tree == nil {
@@ -77,8 +83,9 @@ func (m *Machine) NextPrefixCount() *PrefixCount {
 	return t.counting
 }
 
-// EndPrefixCount takes the result of a count, unless an earlier machine began it. After an incomplete one the use is
-// unknown until the next compaction.
+// EndPrefixCount records the result of a count. It ignores a count that was begun by an earlier Machine, before a
+// snapshot was installed. If complete is false, the prefix's use is unknown until the prefix is counted again after the
+// next compaction.
 func (m *Machine) EndPrefixCount(c *PrefixCount, complete bool) {
 	t, p := &m.tally, c.prefix
 	if c != t.counting {
@@ -95,7 +102,7 @@ func (t *prefixTally) quotas() (quotas []keyspace.PrefixQuota) {
 	return quotas
 }
 
-// add counts a new record of a key.
+// add adds the size of a key's new record to the use of every prefix that covers the key.
 func (t *prefixTally) add(key []byte, tombstone bool, record []byte) {
 	for i := range t.prefixes {
 		if p := t.prefixes[i]; keyspace.Covers(&p.PrefixQuota, key) {
@@ -108,7 +115,7 @@ func (t *prefixTally) add(key []byte, tombstone bool, record []byte) {
 	}
 }
 
-// compacted notes that a key has lost records.
+// compacted marks the prefixes that cover a key as stale, because a compaction has removed records of that key.
 func (t *prefixTally) compacted(key []byte) {
 	for i := range t.prefixes {
 		p := t.prefixes[i]
@@ -116,8 +123,9 @@ func (t *prefixTally) compacted(key []byte) {
 	}
 }
 
-// queueStale makes the stale prefixes due, the fullest first, because their writers may be waiting. They go behind
-// those that are due already, so that frequent compactions starve none.
+// queueStale queues the stale prefixes for a new count. The prefixes that are closest to their limits come first,
+// because their writers may be waiting for space. But all of them go behind the prefixes that are already queued, so
+// that frequent compactions cannot starve any prefix.
 func (t *prefixTally) queueStale() {
 	waiting := len(t.due)
 	for i := range t.prefixes {

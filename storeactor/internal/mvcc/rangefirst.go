@@ -13,15 +13,19 @@ import (
 
 var errTie = errors.New("two of the first keys have the same revision")
 
-// wantsFirstByRevision reports whether a range asks for the oldest or newest keys, as locks and elections do.
+// wantsFirstByRevision reports whether a range request asks for a limited number of the oldest or newest keys, by
+// create or mod revision. Locks and elections make such requests.
 func wantsFirstByRevision(q *pb.RangeRequest) bool {
 	return (q.SortTarget == pb.RangeRequest_CREATE || q.SortTarget == pb.RangeRequest_MOD) &&
 		q.Limit > 0 && knownOrder(q.SortOrder)
 }
 
-// firstByRevision returns the first Limit+1 items of such a range in their order, and the number of its keys. It walks
-// the index once and keeps nothing else. It returns errTie if two of the items have the same revision, because only the
-// full sort puts those in etcd's order.
+// firstByRevision serves a range request for which wantsFirstByRevision is true. It returns the first Limit+1 items in
+// the requested order, and the total number of keys in the range. It walks the index once, and keeps only those items
+// in memory.
+//
+// If two of the items have the same revision, firstByRevision returns errTie, because only a sort of the whole range
+// puts such items in the same order as etcd does.
 func (r *reader) firstByRevision(q *pb.RangeRequest, keys schema.KeyRange,
 	at proto.Revision) ([]rangeItem, int64, error) {
 	best := selection{query: q}
@@ -53,10 +57,11 @@ func (r *reader) firstByRevision(q *pb.RangeRequest, keys schema.KeyRange,
 	return best.items, count, nil
 }
 
-// selection keeps the first Limit+1 of the items that it is offered.
+// selection keeps the Limit+1 items that come first in the query's sort order, among all items that are offered to it.
 type selection struct {
 	query *pb.RangeRequest
-	// Once it is full, items is a heap that begins with the item that ranks last.
+	// items has the selected items. Once the selection is full, items is a heap whose first element is the item that comes
+	// last in the sort order.
 	items []rangeItem
 }
 
@@ -77,7 +82,7 @@ func (s *selection) offer(lentKey []byte, f *found) {
 	}
 }
 
-// sink moves an item down the heap until no child ranks after it.
+// sink moves the item at index i down the heap, until none of its children comes after it in the sort order.
 func (s *selection) sink(i int) {
 	for {
 		latest := i

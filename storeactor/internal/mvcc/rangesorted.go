@@ -12,14 +12,20 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// A range in chunks with a sort target comes in ascending order of that target, and among equal targets in key order.
-// Sorting walks the whole range, so one walk plans many chunks. The plan travels in RangeChunk.Next: the next keys,
-// each behind its length. If the range ends with them, an empty key follows. Else the next walk begins at the last one.
+// A range with a sort target can be read in chunks. Its keys then come in ascending order of that target, and keys with
+// equal targets come in key order. Sorting needs a walk of the whole range, so one walk determines the keys of many
+// chunks. That list of keys is called the plan.
+//
+// The plan is passed from one chunk to the next in RangeChunk.Next. It consists of the next keys, each preceded by its
+// length. If the range ends after those keys, the plan ends with an empty key. Otherwise the next walk begins at the
+// plan's last key.
 
 const (
-	// SortPlanBytesMax bounds a plan, unless two keys take more.
+	// SortPlanBytesMax bounds the size of a plan, the list of the next keys of a sorted range that is read in chunks. A
+	// plan may always have two keys, even if they exceed the bound.
 	SortPlanBytesMax = 2 << 20
-	// sortBytesMax bounds the keys and values that a walk keeps. It holds twice as much between two sorts.
+	// sortBytesMax bounds the size of the keys and values that a walk keeps after each sort. Between two sorts, the walk
+	// may hold twice as much.
 	sortBytesMax = 16 << 20
 )
 
@@ -59,13 +65,15 @@ func firstPlanned(plan []byte) (key, rest []byte) {
 	return key, plan[n:]
 }
 
-// ShortenPlan returns a copy of the plan with only its first key. It returns nil for nil.
+// ShortenPlan returns a copy of a plan that has only the plan's first key, so the next chunk sorts the range again. It
+// returns nil if plan is nil.
 func ShortenPlan(plan []byte) []byte {
 	_, rest := firstPlanned(plan)
 	return bytes.Clone(plan[:len(plan)-len(rest)])
 }
 
-// planned finds a key that an earlier walk has found at this revision.
+// planned looks up a key of the plan, which an earlier walk has found at the same revision. If the key is gone, a
+// compaction has removed it, and planned returns ErrCompacted.
 func (v *View) planned(key []byte, at proto.Revision) (found, error) {
 	if e := v.peek(key); e != nil {
 		if f, ok := e.get(at); ok {
@@ -75,7 +83,8 @@ func (v *View) planned(key []byte, at proto.Revision) (found, error) {
 	return found{}, schema.ErrCompacted
 }
 
-// planFrom makes the plan that begins with the key from, or with the first one if that is nil.
+// planFrom walks the range, and returns the plan that begins with the key from. If from is nil, the plan begins with
+// the first key in the sort order.
 func (v *View) planFrom(q *pb.RangeRequest, from []byte, at proto.Revision) (plan []byte, err error) {
 	window := sortWindow{compare: byTargetAndKey(q.SortTarget), limit: q.Limit}
 	if from != nil {
@@ -104,7 +113,7 @@ func (v *View) planFrom(q *pb.RangeRequest, from []byte, at proto.Revision) (pla
 	return plan, nil
 }
 
-// fill walks the range, and reports the peak of the window's memory.
+// fill walks the range and offers each key to the window. It reports the window's peak memory to the view's meter.
 func (v *View) fill(window *sortWindow, q *pb.RangeRequest, at proto.Revision) (failed error) {
 	peak := 0
 	v.visit(schema.NewKeyRange(q.Key, q.RangeEnd), func(e *keyEntry) bool {
@@ -126,7 +135,7 @@ func (v *View) fill(window *sortWindow, q *pb.RangeRequest, at proto.Revision) (
 	return failed
 }
 
-// sortable returns an item with what the sort target needs.
+// sortable returns the rangeItem for a key. It loads the key's value only if the range is sorted by value.
 func (v *View) sortable(q *pb.RangeRequest, key []byte, f found) (item rangeItem, err error) {
 	item = rangeItem{key: key, found: f}
 	if q.SortTarget == pb.RangeRequest_VALUE {
@@ -137,12 +146,13 @@ func (v *View) sortable(q *pb.RangeRequest, key []byte, f found) (item rangeItem
 	return item, err
 }
 
-// sortWindow collects the items that come first in an order.
+// sortWindow collects the items that come first in a sort order, using bounded memory.
 type sortWindow struct {
 	compare func(a, b rangeItem) int
-	// limit is the request's. One more item shows whether there is more.
+	// limit is the request's limit. The window keeps one item more, which shows whether the range has further keys.
 	limit int64
-	// Nothing before first or after last is needed. Either may be nil.
+	// first and last bound the window: items that sort before first or after last are ignored. A nil pointer means no
+	// bound.
 	first, last *rangeItem
 	items       []rangeItem
 	bytes       int
@@ -160,12 +170,13 @@ func (w *sortWindow) add(item rangeItem) {
 	}
 }
 
-// isFull is false for less than two items: one to send, and one with which the next walk begins.
+// isFull reports whether so many items of that total size fill the window. A window always takes at least two items:
+// one item to send, and one item at which the next walk begins.
 func (w *sortWindow) isFull(items, bytes int) bool {
 	return items >= 2 && (bytes >= sortBytesMax || w.limit > 0 && int64(items) > w.limit)
 }
 
-// cut sorts the items, and drops those that do not fit.
+// cut sorts the items, and drops the last of them if they do not all fit into the window.
 func (w *sortWindow) cut() {
 	slices.SortFunc(w.items, w.compare)
 	w.bytes = 0

@@ -7,26 +7,32 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// responseFreeBytes is what the response to a write may load before the budget is asked: a few of the largest values.
+// responseFreeBytes is how many bytes of values the response to a write may load without being charged to the Budget.
+// The amount is enough for a few of the largest values.
 const responseFreeBytes = 8 << 20
 
-// Budget is the memory that the responses to writes share with all other clients. No method may wait.
+// Budget is the memory pool that the responses to writes share with all other client requests. None of its methods may
+// block.
 type Budget interface {
-	// Take charges bytes if they are free, and reports whether it did.
+	// Take charges the bytes if the pool has that much free, and reports whether it has charged them.
 	Take(bytes int64) bool
-	// Overdraw is Take for bytes that exist already. It refuses only what would endanger the process.
+	// Overdraw is like Take, but for memory that is already allocated. It may charge more than the pool has free, and
+	// returns false only if the charge would endanger the process.
 	Overdraw(bytes int64) bool
-	// Charge counts what cannot be refused: a large deletion, until its commit.
+	// Charge charges the bytes unconditionally. It is for memory that cannot be denied, such as that of a large deletion
+	// until its commit.
 	Charge(bytes int64)
-	// Return releases what the other methods have charged.
+	// Return releases bytes that Take, Overdraw or Charge has charged.
 	Return(bytes int64)
 }
 
-// responseMeter bounds what the store loads for the callers of writes. A write is applied in any case, as on the
-// members that have no caller. Only its response can fail.
+// responseMeter limits the memory of the values that the store loads for the responses to writes. A write is applied
+// even if its response does not fit, because the other members, which build no response, apply it too. Only the
+// response fails.
 type responseMeter struct {
 	budget Budget
-	// taken is what this turn has charged, and own the part of it for the present entry.
+	// taken is the number of bytes that the store's current turn has charged. own is the part of taken that is for the
+	// current entry.
 	taken, own int64
 }
 
@@ -44,7 +50,8 @@ func (a *responseMeter) Loaded(bytes int) error {
 	return nil
 }
 
-// LimitResponses sets the budget of a turn's responses, which may be nil. ReturnBudget must follow when they are sent.
+// LimitResponses sets the budget to which the responses of the store's current turn are charged. budget may be nil. The
+// caller must call ReturnBudget after it has sent those responses.
 func (m *Machine) LimitResponses(budget Budget) {
 	m.answers.budget = budget
 	m.meter = &m.answers
@@ -53,7 +60,8 @@ func (m *Machine) LimitResponses(budget Budget) {
 	}
 }
 
-// ReturnBudget releases what the responses of a turn have charged. Their callers hold the memory from now on.
+// ReturnBudget releases the memory that was charged for the responses of the store's current turn. From then on, the
+// request handlers that have received the responses account for that memory.
 func (m *Machine) ReturnBudget() {
 	if a := &m.answers; a.taken > 0 {
 		a.budget.Return(a.taken)
@@ -61,14 +69,15 @@ func (m *Machine) ReturnBudget() {
 	}
 }
 
-// beginResponse starts to count for another entry.
+// beginResponse resets the counts of loaded bytes for the next entry.
 func (m *Machine) beginResponse() {
 	m.loaded = 0
 	m.copies = 0
 	m.answers.own = 0
 }
 
-// keepForResponse counts a value that the response holds. It reports whether the response can still be given.
+// keepForResponse counts the memory of a value that the write's response contains. It returns false if the response has
+// been given up, because its memory is not available.
 func (w *writing) keepForResponse(kv []byte) bool {
 	if _, err := w.m.load(kv, nil); err != nil {
 		w.giveUpResponse()
@@ -81,7 +90,7 @@ func (w *writing) giveUpResponse() {
 	w.unanswerable = true
 }
 
-// failure returns why a write that has been applied has no response, or nil.
+// failure returns ErrAnswerTooLarge if the write was applied but its response was given up. Otherwise it returns nil.
 func (w *writing) failure() error {
 	if !w.unanswerable {
 		return nil
@@ -93,5 +102,6 @@ func errResponseTooLarge(at proto.Revision) error {
 	return fmt.Errorf("%w: at revision %d", schema.ErrAnswerTooLarge, at)
 }
 
-// noResult is the outcome of a write whose response nobody gets.
+// noResult returns the result of a write for which no response was built. The error is nil unless a client was waiting
+// and the response was too large.
 func (w *writing) noResult() (*proto.Result, error) { return nil, w.failure() }

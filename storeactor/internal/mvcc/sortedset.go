@@ -10,15 +10,15 @@ type setItem interface {
 	proto.Lease
 }
 
-// sortedSet is a B-tree without locks. It is an interface because Go would compile the generic tree again in every
-// package that can reach it through a field.
+// sortedSet is a B-tree without locks. It is an interface instead of a concrete type, because Go would otherwise
+// compile the generic tree again in every package that can reach the tree through a field.
 type sortedSet[T setItem] interface {
 	Len() int
 	Get(key T) (T, bool)
 	Scan(visit func(T) bool)
 	Set(item T) (previous T, replaced bool)
 	Delete(key T) (T, bool)
-	// clone returns a copy that shares its nodes until either set changes them.
+	// clone returns a copy of the set. The two sets share each node until one of them changes that node.
 	clone() sortedSet[T]
 }
 

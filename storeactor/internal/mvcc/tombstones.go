@@ -8,16 +8,20 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// A deletion stays in memory until the database has all of it. A write and an item of recent for each key would take
-// several times what the key took in the index. So the keys of one step share both, as a run.
+// A deletion stays in memory until the database has committed all of it. With a separate write and a separate item in
+// recent for each deleted key, a key would take several times the memory that it took in the index. So all keys that
+// one step of a deletion removes share one write and one item, which contain a tombstoneRun.
 
-// tombstoneRun holds consecutive deletions of one revision, each encoded as a watcher gets it.
+// tombstoneRun holds the tombstones of consecutive deletions within one revision. Each tombstone is encoded as the
+// KeyValue that a watcher gets.
 type tombstoneRun []byte
 
-// runBucket marks a write whose value is a tombstoneRun, and whose key is that of its first tombstone.
+// runBucket is not a real bucket. It marks a write whose value is a tombstoneRun, and whose key is the database key of
+// the run's first tombstone.
 const runBucket proto.Bucket = "tombstone run"
 
-// records yields the version and the stored form of each tombstone.
+// records yields the version of each tombstone in the run, and the value that the database stores for the tombstone.
+// first is the version of the run's first tombstone.
 func (run tombstoneRun) records(first proto.Version) iter.Seq2[proto.Version, []byte] {
 	return func(yield func(proto.Version, []byte) bool) {
 		rest := run
@@ -32,7 +36,8 @@ func (run tombstoneRun) records(first proto.Version) iter.Seq2[proto.Version, []
 	}
 }
 
-// Records yields what the database is to store for an Output's writes.
+// Records yields the records that the database must store for the writes of an Output. It expands each tombstoneRun
+// into one record for each deleted key.
 func Records(writes []proto.BucketWrite) iter.Seq[proto.BucketWrite] {
 	return func(yield func(proto.BucketWrite) bool) {
 		var keys Output
@@ -53,7 +58,8 @@ func Records(writes []proto.BucketWrite) iter.Seq[proto.BucketWrite] {
 	}
 }
 
-// recordRun hands a run to the file and to readers.
+// recordRun adds a run of tombstones to the writes for the database, and to m.recent, where readers find it until it is
+// committed.
 func (m *Machine) recordRun(first proto.Version, run tombstoneRun) {
 	m.recent.append(first, true, run)
 	o := &m.out
