@@ -1,3 +1,4 @@
-// Package requestcheck checks the form of requests before they are proposed. The checks are pure and see only the
-// request. Apply does not repeat them, because it may refuse nothing that another member executes.
+// Package requestcheck checks that a request is well-formed before it is proposed. The checks are pure functions of the
+// request. They are not repeated when the entry is applied, because a member must not reject an entry that another
+// member executes.
 package requestcheck
