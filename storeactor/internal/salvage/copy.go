@@ -12,16 +12,18 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// commitBytes bounds the records that a copy holds in memory.
+// commitBytes is the size of the records after which CopyTo commits. It bounds the memory that a copy takes.
 const commitBytes = 4 << 20
 
-// HasRoot reports whether the user root is readable, without which nobody can manage authentication.
+// HasRoot reports whether the record of the user root is readable. Without that user, nobody can manage authentication.
 func (d *Database) HasRoot() bool {
 	_, found := d.others.find(proto.BucketAuthUsers, []byte("root"))
 	return found
 }
 
-// AuthInDoubt reports whether the damage may have turned authentication off, or has locked its administrator out.
+// AuthInDoubt reports whether the corruption may have affected authentication in one of two ways. Either authentication
+// is enabled, but the user root is lost. Or authentication seems disabled, but may have been enabled before the
+// corruption.
 func (d *Database) AuthInDoubt() bool {
 	if d.AuthEnabled {
 		return !d.HasRoot()
@@ -40,7 +42,8 @@ func (d *Database) SetAuth(enabled bool) {
 	d.others = append(d.others, proto.BucketWrite{Bucket: proto.BucketAuth, Key: schema.AuthEnabledKey, Value: value})
 }
 
-// CopyTo writes the readable records to a new database, without syncing it. ctx is that of Survey.
+// CopyTo writes the readable records to a new database at path, and does not sync that file. ctx must be the context
+// that was passed to Survey.
 func (d *Database) CopyTo(ctx context.Context, path string) error {
 	file, err := boltfile.Open(path, boltfile.Options{NoSync: true})
 	if err != nil {

@@ -8,7 +8,8 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// contents names what the buckets hold for an operator. The new cluster renews the others.
+// contents describes the content of each bucket for the messages of Losses. Losses does not report the buckets that are
+// missing here, whose records a new cluster writes again (see renewable).
 var contents = map[proto.Bucket]string{
 	proto.BucketKey:       "keys and values",
 	proto.BucketLease:     "leases (a key whose lease is lost never expires)",
@@ -18,7 +19,8 @@ var contents = map[proto.Bucket]string{
 	proto.BucketMeta:      "the applied index and the compacted revision",
 }
 
-// Losses says, one sentence each, what a copy lacks and what in it may be wrong.
+// Losses returns messages for the operator. Each message in lost describes data that a copy of the database lacks. Each
+// message in unverified describes data in the copy that may be wrong.
 func (d *Database) Losses() (lost, unverified []string) {
 	if d.Verified {
 		return nil, nil

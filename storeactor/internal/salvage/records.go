@@ -10,17 +10,19 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// revisionMax is beyond any real revision, and leaves room for a bump.
+// revisionMax is the highest revision that counts as valid. It is above any real revision, and leaves space below
+// math.MaxInt64 for --bump-revision.
 const revisionMax = math.MaxInt64 / 4
 
-// versionOf decodes the key of a record of the key bucket. ok is false unless the value fits it.
+// versionOf decodes the key of a record of the key bucket. ok is false if the key is not a plausible revision, or if
+// the value does not match the key.
 func versionOf(key, value []byte) (version proto.Version, ok bool) {
 	version, tombstone, ok := schema.ParseVersionKey(key)
 	if !ok || version.Main <= 0 || version.Main > revisionMax {
 		return version, false
 	}
 	if len(value) == 0 {
-		return version, !tombstone // the mark of a revision bump
+		return version, !tombstone // an empty value is the marker that --bump-revision writes
 	}
 	kv, ok := codec.ParseKeyValue(value)
 	return version, ok && len(kv.Key) > 0 && (tombstone || kv.Mod == version.Main)
@@ -31,24 +33,25 @@ func revisionOf(key []byte) proto.Revision {
 	return version.Main
 }
 
-// decodable reports whether a start accepts a record from outside the key bucket.
+// decodable reports whether a member's start would accept a record of any bucket other than the key bucket.
 func decodable(record proto.BucketWrite) bool {
 	b := dbread.Buckets{View: records{record}}
 	return b.Read() == nil && max(b.Scheduled, b.Finished) <= revisionMax
 }
 
-// renewable reports whether a new cluster writes the record again. A wrong one could keep it from starting.
+// renewable reports whether a cluster that is bootstrapped from the salvaged copy writes the record again. Such a
+// record is dropped if its bucket is corrupt, because a wrong record could keep the new cluster from starting.
 func renewable(r proto.BucketWrite) bool {
 	switch r.Bucket {
 	case proto.BucketAlarm, proto.BucketMembers, proto.BucketMembersRemoved:
 		return true
-	case proto.BucketCluster: // a revocation is not written again, and decodable has checked its hash
+	case proto.BucketCluster: // a revocation is not written again, and decodable has verified its hash
 		return !bytes.HasPrefix(r.Key, []byte(proto.RevocationKeyPrefix))
 	}
 	return r.Bucket == proto.BucketMeta && bytes.Equal(r.Key, schema.MetaStorageVersion)
 }
 
-// records is a dbfile.FileView of records in memory, which are sorted within each bucket.
+// records implements dbfile.FileView for records in memory. The records of each bucket must be sorted by key.
 type records []proto.BucketWrite
 
 func (rs records) find(bucket proto.Bucket, key []byte) (value []byte, found bool) {

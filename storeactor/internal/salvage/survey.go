@@ -1,4 +1,4 @@
-// Package salvage copies the readable records of a damaged database into a new one, and says what is missing.
+// Package salvage copies the readable records of a corrupt database into a new database, and reports what is missing.
 package salvage
 
 import (
@@ -17,31 +17,35 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// Database is the readable part of a damaged database. Index is 0 if it is lost, and so are members that are in doubt.
+// Database is the readable part of a corrupt database. Its Index is 0 if the applied index is lost. Its Membership
+// leaves out the members if their bucket is corrupt.
 type Database struct {
 	dbread.SnapshotInfo
-	// Revision is that of the last readable put. Versions counts the records of keys.
+	// Revision is the revision of the newest readable put. Versions is the number of readable records in the key bucket.
 	Revision proto.Revision
 	Versions int
-	// Verified means that the checksums vouch for all records, so that nothing is missing or changed.
+	// Verified is true if all records match the stored checksums, so that nothing is missing or changed.
 	Verified bool
 
 	file   *boltfile.DamagedFile
 	reader *retryingReader
 	commit *boltfile.Commit
-	// others are the records outside the key bucket.
+	// others has the readable records of all buckets except the key bucket.
 	others records
 	gaps   map[proto.Bucket][]boltfile.Gap
 	// differing are the buckets that fail their checksum.
 	differing []proto.Bucket
-	// strays counts the versions that were found outside the key bucket's tree.
+	// strays counts the records of the key bucket that were found on pages outside that bucket's tree.
 	strays int
-	// keySum covers the versions that were read.
+	// keySum is the checksum of all records that were read for the key bucket.
 	keySum checksum.Sum
 }
 
-// Survey reads a file, which must stay open until the last CopyTo. It takes the newest commit that its checksums vouch
-// for, because the WAL can supply what followed. Without one it takes the newest.
+// Survey finds the readable records of a corrupt database file. The file must stay open until the last call of CopyTo.
+//
+// The file may contain more than one bbolt commit. Survey chooses the newest commit whose records all match their
+// checksums. It prefers that to a newer corrupt commit, because the WAL can supply the later entries. If no commit
+// matches its checksums, Survey chooses the newest, unless only an older commit still has its applied index.
 func Survey(ctx context.Context, from io.ReaderAt, size int64) (*Database, error) {
 	reader := &retryingReader{from: from}
 	file := boltfile.OpenDamaged(ctx, reader, size)
@@ -65,7 +69,8 @@ func Survey(ctx context.Context, from io.ReaderAt, size int64) (*Database, error
 	return best, nil
 }
 
-// retryingReader repeats a read that fails, and keeps the first error that remains.
+// retryingReader repeats a read once if it fails with an I/O error. It keeps the error of the first read whose retry
+// has failed too.
 type retryingReader struct {
 	from    io.ReaderAt
 	failure error
@@ -82,7 +87,8 @@ func (r *retryingReader) ReadAt(b []byte, offset int64) (int, error) {
 	return n, err
 }
 
-// newestCommit returns the root with the highest applied index that the file holds, or one without buckets.
+// newestCommit searches the whole file for root pages, and returns the commit with the highest applied index. If it
+// finds none, it returns a commit without buckets.
 func newestCommit(file *boltfile.DamagedFile) *boltfile.Commit {
 	newest := &boltfile.Commit{}
 	var highest []byte
@@ -116,7 +122,7 @@ func (d *Database) read() (err error) {
 	}
 	d.gaps[proto.BucketKey], d.strays = d.eachVersion(func(key, value []byte) {
 		d.Versions++
-		if len(key) == schema.RevisionKeyBytes { // a tombstone's value does not confirm its revision
+		if len(key) == schema.RevisionKeyBytes { // skip tombstones, whose values have no revision that could confirm the key
 			d.Revision = max(d.Revision, revisionOf(key))
 		}
 		d.keySum += checksum.Of(key, value).Term()
@@ -128,10 +134,11 @@ func (d *Database) read() (err error) {
 	return err
 }
 
-// checksummed reports whether the stored checksums apply to these records.
+// checksummed reports whether the database has stored checksums that apply to the records that were read.
 func (d *Database) checksummed() bool { return d.Verified || len(d.differing) > 0 }
 
-// intact reports whether a bucket shows no damage. Where there are checksums, they decide.
+// intact reports whether a bucket shows no sign of corruption. If the database has usable checksums, the bucket must
+// match its checksum. Otherwise the bucket must have no gaps of unreadable records.
 func (d *Database) intact(bucket proto.Bucket) bool {
 	if d.checksummed() {
 		return !slices.Contains(d.differing, bucket)
@@ -139,11 +146,14 @@ func (d *Database) intact(bucket proto.Bucket) bool {
 	return len(d.gaps[bucket]) == 0
 }
 
-// IndexIntact reports whether the bucket that holds Index shows no damage.
+// IndexIntact reports whether the meta bucket, which contains the applied index, shows no sign of corruption.
 func (d *Database) IndexIntact() bool { return d.intact(proto.BucketMeta) }
 
-// eachVersion passes on the records of the key bucket. A revision's record never changes, so it fills gaps in the tree
-// from any page of the file: the leaves below a lost branch, and the copies that earlier commits have left.
+// eachVersion calls record for each readable record of the key bucket. It returns the gaps in the bucket's tree, and
+// the number of records that it has found for those gaps elsewhere in the file.
+//
+// The record of a revision never changes, so any copy of the record in the file can fill a gap. Such copies are in the
+// leaves below a lost branch page, and in the pages that earlier commits have left behind.
 func (d *Database) eachVersion(record func(key, value []byte)) (gaps []boltfile.Gap, strays int) {
 	gaps = d.file.ReadBucket(d.commit, proto.BucketKey, func(key, value []byte) bool {
 		_, ok := versionOf(key, value)
