@@ -1,3 +1,3 @@
-// Package schema holds what all parts of the store agree on: the keys of the database's records, the meaning of a key
-// range, and the errors of requests. The names and formats are etcd's.
+// Package schema has the definitions that all parts of the store share: the keys of the database's records, the meaning
+// of a key range, and the errors of requests. The names and formats are the same as in etcd.
 package schema

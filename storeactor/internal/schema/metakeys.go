@@ -17,22 +17,22 @@ var (
 	MetaScheduled                = []byte("scheduledCompactRev") // revision bytes {rev, 0}
 	MetaFinished                 = []byte("finishedCompactRev")  // revision bytes {rev, 0}
 	MetaStorageVersion           = []byte("storageVersion")      // "3.7.0"
-	MetaRestoreFloor             = []byte("troupeRestoreFloor")  // 8 bytes big endian; etcd does not know it
+	MetaRestoreFloor             = []byte("troupeRestoreFloor")  // 8 bytes big endian; only troupe uses this key
 	AuthRevisionKey              = []byte("authRevision")        // 8 bytes big endian
 	AuthEnabledKey               = []byte("authEnabled")         // one byte, 1 or 0
 	ClusterVersionKey            = []byte("clusterVersion")      // "3.7.0"
 	ClusterDowngradeKey          = []byte("downgrade")           // JSON
-	ClusterPendingReplacementKey = []byte("troupeVacancy")       // proto.Membership.Vacancy; etcd does not know it
+	ClusterPendingReplacementKey = []byte("troupeVacancy")       // proto.Membership.Vacancy; only troupe uses this key
 )
 
-// MetaOutsideHash reports whether Hash leaves out that key of the meta bucket: these three differ between members that
-// hold the same data.
+// MetaOutsideHash reports whether the database's hash leaves out the given key of the meta bucket. The values of the
+// three keys that it leaves out can differ between members that have the same data.
 func MetaOutsideHash(key []byte) bool {
 	return bytes.Equal(key, MetaTerm) || bytes.Equal(key, MetaConsistentIndex) || bytes.Equal(key, MetaStorageVersion)
 }
 
-// CompactionRecords are the two compaction records of the meta bucket, -1 when there is none; a compaction at 0 is
-// legal, once.
+// CompactionRecords has the revisions of the last scheduled and the last finished compaction, from the meta bucket. A
+// missing record is -1 and not 0, because a first compaction at revision 0 is legal.
 type CompactionRecords struct {
 	Scheduled, Finished proto.Revision
 }
