@@ -5,52 +5,58 @@ import (
 	"time"
 )
 
-// Access decides which ranges one stream may watch. A refusal becomes the cancel reason; "" permits the range.
-// Ranges are in wire form, with an empty key replaced by "\x00".
+// Access decides which key ranges one stream may watch. A method that returns a refusal returns "" to permit the range.
+// Any other string becomes the watch's cancel reason. Ranges are passed as in the client's request, except that an
+// empty key is replaced by "\x00".
 //
-// A policy must be visible to Changed and Refusal no later than the first event written under it is visible in History.
+// A new auth policy must be visible to Changed and Refusal no later than History shows the first event that was written
+// under that policy.
 type Access interface {
-	// Admit checks a create request. It runs in the goroutine that calls Stream.Request, and may wait.
+	// Admit checks a request to create a watch. It runs in the goroutine that calls Stream.Request, and may block.
 	Admit(ctx context.Context, key, end []byte) (refusal string)
-	// Changed reports whether the policy has changed since the last call. It is called for every response with
-	// events, so it must be cheap and must not wait. Calls of Changed, Recheck and Refusal never overlap.
+	// Changed reports whether the auth policy has changed since the last call. The stream calls it for every response with
+	// events, so it must be cheap and must not block. Calls of Changed, Recheck and Refusal never overlap.
 	Changed() bool
-	// Recheck checks a running watch after a change. It must not wait.
+	// Recheck checks a running watch after the auth policy has changed. It must not block.
 	Recheck(key, end []byte) AccessDecision
-	// Refusal checks an admitted create when the actor handles it, and a watch that is to be cancelled. It must not wait.
+	// Refusal checks a range against the current policy, and must not block. The stream calls it when it creates a watch
+	// that Admit has permitted earlier, and again just before it cancels a watch for lack of permission.
 	Refusal(key, end []byte) string
 }
 
-// AccessDecision says what becomes of a running watch.
+// AccessDecision is what happens to a running watch after the auth policy has changed.
 //
-// Tools replace a permission by revoking and granting it. etcd checks a watch only when it is created, so its clients
-// do not reopen one that ends in between. Such a watch is therefore suspended: its cursor stands still, and it gets
-// neither events nor progress. It resumes there if it is permitted within suspensionMax, and is cancelled otherwise.
-// That discloses nothing, because whoever has the permission again can read the same events from history.
+// Tools often replace a permission by revoking it and granting it again. etcd checks a watch only at its creation, so
+// etcd's clients do not reopen a watch that is cancelled in between. A watch that loses its permission is therefore
+// suspended first: its cursor stays where it is, and it gets neither events nor progress responses. If the permission
+// returns within suspensionMax, the watch resumes at its cursor. Otherwise the watch is cancelled.
+//
+// Resuming discloses nothing, because a user who has the permission again could read the same events from history.
 type AccessDecision uint8
 
-// The verdicts of an Access.
+// The results of Access.Recheck.
 const (
 	Refused AccessDecision = iota
 	Suspended
 	Permitted
 )
 
-// suspension is the state of a watch that waits for its permission.
+// suspension is the state of a watch that has lost its permission, and waits for the permission to return.
 type suspension struct {
 	until time.Time
-	// skipped says that the watch was ready meanwhile. Its cursor does not report that a second time.
+	// skipped is true if the watch had events to send during the suspension, and missed its turn. The watch's cursor does
+	// not report those events a second time, so the stream must queue the watch when the suspension ends.
 	skipped bool
 }
 
-// suspensions is what a stream knows of its suspended watches.
+// suspensions is a stream's state for all its suspended watches.
 type suspensions struct {
 	count int
-	armed bool // a timer runs to the end of the oldest
+	armed bool // a timer is set for the end of the oldest suspension
 }
 
-// AccessChanged makes idle streams check their watches again. Streams with events to send do so anyway.
-// It takes constant time and never waits.
+// AccessChanged makes idle streams check the permissions of their watches again. A stream that has events to send
+// checks them even without this call. AccessChanged takes constant time and never blocks.
 func (c *Client) AccessChanged() { c.hub.Tick() }
 
 func (s *Stream) refusal(keys Range) string {
@@ -60,7 +66,8 @@ func (s *Stream) refusal(keys Range) string {
 	return s.access.Refusal([]byte(keys.Key), []byte(keys.End))
 }
 
-// checkAccess applies a changed policy to the watches.
+// checkAccess checks all watches of the stream again if the auth policy has changed. It resumes, suspends or cancels
+// each watch accordingly.
 func (s *Stream) checkAccess() {
 	if s.access == nil || !s.access.Changed() {
 		return
@@ -91,7 +98,8 @@ func (s *Stream) cancelIfRefused(w *watch) {
 	s.control = append(s.control, Frame{WatchID: w.id, HeaderRevision: header, Canceled: true, CancelReason: reason})
 }
 
-// suspend does not extend a suspension, or frequent changes to other users would keep the watch for ever.
+// suspend suspends a watch. If the watch is suspended already, its deadline stays the same. Otherwise frequent changes
+// to the permissions of other users would keep the watch suspended forever.
 func (s *Stream) suspend(w *watch) {
 	if w.suspension != nil {
 		return
@@ -119,7 +127,8 @@ func (s *Stream) endSuspension(w *watch) {
 	s.suspended.count--
 }
 
-// expireSuspensions runs when the timer fires.
+// expireSuspensions runs when the timer for suspensions fires. It cancels the watches whose suspension has run out and
+// that are still not permitted.
 func (s *Stream) expireSuspensions() {
 	s.suspended.armed = false
 	now := s.client.sys.Clock().Now()
@@ -136,7 +145,8 @@ func (s *Stream) expireSuspensions() {
 	s.armSuspensions(next)
 }
 
-// skipIfSuspended reports whether a watch that is ready must miss its turn.
+// skipIfSuspended reports whether the watch is suspended, and so must miss its turn to send. If so, it sets
+// suspension.skipped.
 func (w *watch) skipIfSuspended() bool {
 	if w.suspension == nil {
 		return false

@@ -6,19 +6,21 @@ import (
 	"troupe/proto"
 )
 
-// etcd confirms a watch from a compacted revision at once, and cancels it up to 100 ms later. Some clients, such as
-// older releases of go-zero, then ask for the same revision again without a pause. That delay is all that keeps them
-// from doing so thousands of times a second, so this stream delays the cancellation too.
+// If a new watch starts at a compacted revision, etcd confirms the watch at once, and cancels it up to 100 ms later.
+// Some clients, such as older releases of go-zero, then ask for the same revision again without a pause. Only etcd's
+// delay keeps them from doing so thousands of times a second, so troupe delays the cancellation too.
 //
-// Such a watch is never registered, and holds up no other. Only its ID is taken.
+// Such a watch is never subscribed, and does not delay any other watch. It only occupies its watch ID.
 
-// delayedCompaction is a cancellation that waits for compactionsDue.
+// delayedCompaction is the pending cancellation of a watch that starts at a compacted revision. It is sent when the
+// timer compactionsDue fires.
 type delayedCompaction struct {
 	id int64
 	at proto.Revision
 }
 
-// reportCompactedLater is reportCompacted for a watch that has just been confirmed.
+// reportCompactedLater cancels a watch that has just been confirmed, like reportCompacted, but after a delay of up to
+// compactedDelay.
 func (s *Stream) reportCompactedLater(id int64, at proto.Revision) {
 	if len(s.delayed) == delayedMax {
 		s.reportDelayed()
@@ -29,8 +31,10 @@ func (s *Stream) reportCompactedLater(id int64, at proto.Revision) {
 	s.delayed = append(s.delayed, delayedCompaction{id, at})
 }
 
-// reportDelayed ends the delay. It must precede a progress response for the whole stream: a client applies that to
-// every watch that it takes for running, and after a reconnection would resume beyond the compacted events.
+// reportDelayed queues all delayed cancellations now. The stream must call it before it sends a progress response for
+// the whole stream. A client applies such a response to every watch that it believes to be running. After a
+// reconnection, the client would resume a watch with a pending cancellation at the progress revision, and silently miss
+// the compacted events.
 func (s *Stream) reportDelayed() {
 	for _, d := range s.delayed {
 		s.reportCompacted(d.id, d.at)
@@ -38,7 +42,7 @@ func (s *Stream) reportDelayed() {
 	s.delayed = nil
 }
 
-// delayedIndex returns -1 if no cancellation of that watch waits.
+// delayedIndex returns the index of a watch's pending cancellation in s.delayed, or -1 if the watch has none.
 func (s *Stream) delayedIndex(id int64) int {
 	return slices.IndexFunc(s.delayed, func(d delayedCompaction) bool { return d.id == id })
 }

@@ -2,13 +2,17 @@ package watchactor
 
 import "troupe/proto"
 
-// A revision that is too large for the rings leaves a gap there, and is read from history (loading.go). Its watches
-// have kept up, and etcd keeps their order. So until a watch has passed a short gap, the others send nothing later.
+// A revision that is too large for the rings leaves a gap in them, and watches read that revision from history (see
+// loading.go). These watches have kept up, so etcd would deliver their events in revision order with the stream's other
+// watches. To keep that order, a watch that has reached a short gap holds the stream back: the other watches send no
+// later revision until the watch has passed the gap.
 
-// heldGapMax is the longest gap that holds, in revisions. A longer one is a backlog, for which no other watch waits.
+// heldGapMax is the length, in revisions, of the longest gap at which a watch holds back the other watches of its
+// stream. A longer gap counts as a backlog, for which no other watch waits.
 const heldGapMax = 1024
 
-// hold counts a watch of the catch-up queue at the first revision that it lacks, if it has reached a short gap.
+// hold makes the stream's other watches wait for w, if w has reached a short gap in its ring. It records the hold at
+// the first revision that w lacks. w must be in the catch-up queue.
 func (o *orderState) hold(w *watch) {
 	o.unhold(w)
 	first, last, reached := w.cursor.AtGap()
@@ -32,7 +36,8 @@ func (o *orderState) unhold(w *watch) {
 	w.holdsAt = 0
 }
 
-// heldAt returns the last revision that no hold keeps from being sent.
+// heldAt returns the lowest revision at which a watch holds the stream back, or noLimit. The stream must not send any
+// later revision.
 func (o *orderState) heldAt() proto.Revision {
 	limit := noLimit
 	for revision := range o.holds {
@@ -41,7 +46,8 @@ func (o *orderState) heldAt() proto.Revision {
 	return limit
 }
 
-// limitBeside is historyLimit without the watch's own hold.
+// limitBeside returns historyLimit as it would be if w did not hold the stream back, so that w does not wait for
+// itself.
 func (s *Stream) limitBeside(w *watch) proto.Revision {
 	if w.holdsAt != 0 {
 		s.order.unhold(w)

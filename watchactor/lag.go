@@ -7,33 +7,39 @@ import (
 	"troupe/actors"
 )
 
-// The rings keep a stream's events while they have memory, because a compaction cannot take events from a ring. For a
-// client that has stopped reading, that memory is wasted. So a stream gives up its backlog when all of these hold:
+// The rings keep a stream's unsent events for as long as they have memory, because events in a ring are safe from a
+// compaction. For a client that has stopped reading, that memory is wasted. So a stream drops its backlog from the
+// rings when all of these conditions hold:
 //
-//   - It lags: it has more unread than bounds.lagBytes.
-//   - It has more entries unread than etcd would buffer for it. With fewer, etcd's watcher would survive a compaction.
-//   - Its client has taken no response for stallTime.
+//   - The stream lags, which means that it has more than bounds.lagBytes unread.
+//   - The stream has more ring entries unread than etcd would buffer for it. With fewer entries, the watcher would
+//     survive a compaction on etcd, so it should survive here too.
+//   - The client has taken no response for stallTime.
 //
-// Progress is that of the stream. A watch that waits for its turn behind a thousand others has not stalled.
+// A response for any watch of the stream counts. So a watch that only waits for its turn behind a thousand other
+// watches has not stalled.
 
-// stallState is the timer that looks for a stall. It runs only while the stream lags.
+// stallState is the state of the timer that detects a client that has stopped reading. The timer runs only while the
+// stream lags.
 type stallState struct {
 	armed bool
 	moved bool // the client has taken a response since the timer was set
-	// dropped says that the stream has given up a backlog, and its client has taken nothing since.
+	// dropped is true if the stream has dropped its backlog, and the client has taken no response since then.
 	dropped bool
 }
 
-// lagging reports whether the stream has so much unread that it may take long to send.
+// lagging reports whether the stream has more than bounds.lagBytes unread in the rings, which may take long to send.
 func (s *Stream) lagging() bool { return s.reader.Stats().Bytes > s.client.cfg.bounds.lagBytes }
 
-// overflows reports whether the stream lags by more entries than etcd buffers for so many watchers with events.
+// overflows reports whether the stream lags, and also has more ring entries unread than etcd would buffer. watchers is
+// the number of watches with events, for each of which etcd buffers one more response.
 func (s *Stream) overflows(watchers int) bool {
 	b, stats := s.client.cfg.bounds, s.reader.Stats()
 	return stats.Bytes > b.lagBytes && stats.Depth > b.stalledEntries+int64(watchers)
 }
 
-// armStall starts the timer if the stream lags. Otherwise the rings tick the stream's actor when it begins to.
+// armStall starts the stall timer if the stream lags. If the stream does not lag, armStall asks the rings to wake the
+// stream's actor as soon as it does.
 func (s *Stream) armStall() {
 	if s.stall.armed || !s.reader.LagsOrNotify(s.client.cfg.bounds.lagBytes, s.tick) {
 		return
@@ -45,8 +51,9 @@ func (s *Stream) armStall() {
 
 func (s *Stream) tick() { s.getRef().Tick() }
 
-// checkStall runs when the timer fires. It drops the largest backlogs first and stops once the stream no longer lags,
-// so a quiet watch keeps its few events beside a busy one.
+// checkStall runs when the stall timer fires, and drops the stream's backlog if the client has stalled. It begins with
+// the watches that have the largest backlogs, and stops once the stream no longer lags. So a quiet watch keeps its few
+// events, even if a busy watch of the same stream loses its backlog.
 func (s *Stream) checkStall() {
 	s.stall.armed = false
 	if s.stall.moved || !s.overflows(0) {
@@ -65,7 +72,7 @@ func (s *Stream) checkStall() {
 	}
 }
 
-// backlog is what a cursor has unread.
+// backlog is a cursor with the size of its unread ring entries.
 type backlog struct {
 	cursor *actors.Cursor[*run, *watch]
 	bytes  int64
@@ -89,8 +96,9 @@ func (s *Stream) backlogs() []backlog {
 	return list
 }
 
-// slowWatches counts the watches that read history, and those with a backlog that would not fit etcd's buffer. Alerts
-// on etcd's gauge thus fire for a slow client also while the rings keep its events.
+// slowWatches returns the value of etcd's gauge of slow watchers. It counts the watches that are reading history, and
+// the watches with unread events on a stream whose backlog would not fit into etcd's buffer. So alerts on that gauge
+// fire for a slow client even while the rings still keep its events.
 func (c *Client) slowWatches() int64 {
 	slow := int64(c.rings.Stats().Behind)
 	for _, s := range c.listStreams() {

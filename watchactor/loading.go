@@ -8,15 +8,20 @@ import (
 	"troupe/proto"
 )
 
-// An event names its previous value, and a deletion of few bytes can name more of them than the member has memory. So
-// their size is measured before they are loaded. A group leaves what needs a reservation to the history reader,
-// which loads it only for a stream that has reserved the memory. A watch that could never get it is cancelled.
+// An event may only refer to its key's previous value, which must be loaded for a watch with prev_kv. A small deletion
+// request can refer to more previous values than fit into the member's memory. So the sizes of those values are looked
+// up before the values are loaded.
+//
+// If the values are so large that they need a reservation, the group does not load them, and leaves a gap in the ring.
+// The history reader then loads the values only for a stream that has reserved the memory. If a stream could never get
+// that reservation, the watch is cancelled.
 
-// unmeasuredMax is how many previous values are loaded without a look at their size.
+// unmeasuredMax is the largest number of previous values that are loaded without looking up their sizes first.
 const unmeasuredMax = 4
 
-// loadable returns how many of the events, in whole revisions, can get their previous values within allowed bytes. It
-// stops at the revision that reaches wanted. If not even the first revision fits, need is what that takes.
+// loadable returns the number n of leading events whose previous values can be loaded within allowed bytes. n covers
+// only whole revisions, and ends with the revision at which the values reach wanted bytes. If not even the first
+// revision fits, n is 0, and need is the memory for that revision.
 func loadable(history Revisions, events []proto.Event, as variant, wanted, allowed int) (n, need int) {
 	if as&variantPrevious == 0 || !lacksMany(events) {
 		return len(events), 0
@@ -50,7 +55,8 @@ func lacksMany(events []proto.Event) bool {
 	return false
 }
 
-// loadedBytes is the memory that a value takes on its way into a run. A small one is copied.
+// loadedBytes returns the memory that a value of the given size takes while it is encoded into a run. A small value
+// counts twice, because the encoder copies it.
 func loadedBytes(size int) int {
 	if size < spliceBytesMin {
 		return 2 * size
@@ -58,16 +64,19 @@ func loadedBytes(size int) int {
 	return size
 }
 
-// mayLoad reports whether a group may load the previous values of a batch.
+// mayLoad reports whether the previous values of a batch are small enough for a group to load without a reservation.
 func (c *Client) mayLoad(events []proto.Event, as variant) bool {
 	n, _ := loadable(c.cfg.History, events, as, math.MaxInt, c.unreservedBytes())
 	return n == len(events)
 }
 
-// reserveForRevision makes a watch's next read wait for the memory of a large revision, or cancels the watch. To its
-// client that revision is as good as compacted: it can read the keys again, and watch from the next.
+// reserveForRevision handles a revision that is too large for a watch's current reservation. If the stream could get
+// the memory, the watch's next read of history waits for a reservation of that size. Otherwise reserveForRevision
+// cancels the watch as if the revision were compacted. The client can then list the keys again, and watch from the next
+// revision.
 func (s *Stream) reserveForRevision(p *pull, w *watch, large *piece) {
-	if s.couldReserve(p, large.need) || s.watches[w.id] != w { // the next step drops a watch that has ended
+	// The watch may have ended while couldReserve had released the mutex. The next step then drops it from the queue.
+	if s.couldReserve(p, large.need) || s.watches[w.id] != w {
 		s.catchup.need = large.need
 		s.catchup.turn = true
 		return
@@ -80,10 +89,11 @@ func (s *Stream) reserveForRevision(p *pull, w *watch, large *piece) {
 		"etcdserver: the events of revision %d do not fit into this member's memory", large.through)
 }
 
-// couldReserve releases the stream's mutex while the credit decides, because no actor may wait for that.
+// couldReserve reports whether the stream could ever reserve that many bytes. Credit.CouldReserve may block, so
+// couldReserve releases the stream's mutex during the call. Otherwise the actors that take this mutex would block too.
 func (s *Stream) couldReserve(p *pull, bytes int) bool {
 	s.mu.Unlock()
 	defer s.mu.Lock()
-	p.release(context.Background(), p.credit) // whoever waits must hold nothing
+	p.release(context.Background(), p.credit) // a stream must hold no reservation while it waits
 	return p.credit == nil || p.credit.CouldReserve(bytes)
 }

@@ -10,47 +10,55 @@ import (
 	"troupe/proto"
 )
 
-// etcd sends the events of a stream's watches in the order of their revisions, and clients rely on that: they write
-// data, then an announcement, and watch both. Here groups fill their rings independently. So a stream with several
-// watches finds the revision up to which all its rings are complete, and merges them up to there.
+// etcd sends the events of all watches of one stream in revision order, and clients rely on that. For example, one
+// client writes some data and then a key that announces the data, while another client watches both keys. In troupe,
+// the groups fill their rings independently, so the announcement could reach its ring first. A stream with several
+// watches therefore determines the revision up to which all its rings are complete, and merges the rings by revision up
+// to that point.
 
-// noLimit is a revision that no event has.
+// noLimit is higher than the revision of any event.
 const noLimit = proto.Revision(math.MaxInt64)
 
-// fillMark says how far a group has come. It has work left while filled is below routed.
+// fillMark shows how far a group has filled its rings. The group has unfinished work while filled is less than routed.
 type fillMark struct {
-	// routed is the last revision that the hub has sent it, and filled the last that is in its rings.
+	// routed is the last revision that the hub has sent to the group. filled is the last revision that the group has put
+	// into its rings.
 	routed, filled atomic.Int64
 }
 
-// orderState is a stream's merge of its rings.
+// orderState is the state with which a stream merges the rings of its watches in revision order.
 type orderState struct {
-	// groups is written by the hub, and has the marks of the stream's groups.
+	// groups has the fillMark of each group that serves one of the stream's watches. The hub writes it.
 	groups atomic.Pointer[[]*fillMark]
-	// complete is a revision up to which every event is in a ring, and its watch has been reported as ready.
+	// complete is a revision up to which all the stream's events are in the rings, and all watches with such events have
+	// been reported as ready.
 	complete proto.Revision
-	// queue has the watches with unsent events in their rings, the earliest first.
+	// queue lists the watches that have unsent events in their rings, ordered by the revision of their next event.
 	queue []queuedWatch
-	// turns is how many more frames the queue may send in this round, so that requests and history get theirs.
+	// turns is how many more frames the stream may send from queue in this round. The limit lets requests and history get
+	// their turns too.
 	turns int
-	// awaited is what complete must reach before history is sent.
+	// awaited is the revision that complete must reach before the stream may send more history.
 	awaited proto.Revision
-	// barrier wakes the stream when a group that was busy has caught up.
+	// barrier, if not nil, wakes the stream once all its groups have caught up with the barrier's revision.
 	barrier *barrier
-	// holds counts the watches that may have an event at a revision, and must fetch it from history (hold.go).
+	// holds counts, for each revision, the watches that must first read that revision from history, because they may have
+	// an event in it. The other watches send nothing later meanwhile (see hold.go).
 	holds map[proto.Revision]int
 }
 
 type queuedWatch struct {
 	watch *watch
-	next  proto.Revision // of its next event
+	next  proto.Revision // the revision of the watch's next event
 }
 
-// merges reports whether the stream keeps the order across watches. A client that is far behind needs whole frames of
-// one watch to catch up, and etcd has given up the order by then too.
+// merges reports whether the stream sends the events of its watches in revision order across watches. It gives up that
+// order while it joins revisions because of a large backlog. A client that is so far behind needs whole frames of one
+// watch to catch up, and etcd would have given up the order at that backlog too.
 func (s *Stream) merges() bool { return len(s.watches) > 1 && !s.joining }
 
-// noteComplete runs before Ready, which then reports every watch with an event up to the new revision.
+// noteComplete raises order.complete to the revision up to which all the stream's rings are filled. It must run before
+// Reader.Ready, so that Ready reports every watch with an event up to that revision.
 func (s *Stream) noteComplete(passedProgress bool) {
 	o := &s.order
 	if b := o.barrier; b != nil && b.passed() {
@@ -60,7 +68,8 @@ func (s *Stream) noteComplete(passedProgress bool) {
 	if passedProgress {
 		o.complete = max(o.complete, s.progress.barrier.revision)
 	}
-	complete := s.client.routed.Load() // first, so that the marks cover it
+	// Load the hub's revision before the marks, so that the marks include every batch up to that revision.
+	complete := s.client.routed.Load()
 	if groups := o.groups.Load(); groups != nil {
 		for _, mark := range *groups {
 			if filled := mark.filled.Load(); filled < mark.routed.Load() {
@@ -71,7 +80,8 @@ func (s *Stream) noteComplete(passedProgress bool) {
 	o.complete = max(o.complete, proto.Revision(complete))
 }
 
-// awaitComplete sends a barrier if something waits for a busy group.
+// awaitComplete sends a barrier if a queued event or a read of history is waiting for a group that is still busy. The
+// barrier wakes the stream when the group has caught up.
 func (s *Stream) awaitComplete() {
 	o := &s.order
 	waits := o.awaited > o.complete || len(o.queue) > 0 && o.queue[0].next > o.complete
@@ -80,7 +90,7 @@ func (s *Stream) awaitComplete() {
 	}
 }
 
-// sendLimit returns the last revision that may be sent now.
+// sendLimit returns the highest revision that the stream may send now.
 func (s *Stream) sendLimit() proto.Revision {
 	limit := min(s.order.complete, s.order.heldAt())
 	if b := s.progress.barrier; b != nil {
@@ -89,12 +99,13 @@ func (s *Stream) sendLimit() proto.Revision {
 	return limit
 }
 
-// hasDue reports whether a queued event may be sent now.
+// hasDue reports whether the earliest event in the merge queue may be sent now.
 func (s *Stream) hasDue() bool {
 	return len(s.order.queue) > 0 && s.order.queue[0].next <= s.sendLimit()
 }
 
-// historyLimit returns the last revision that history may send without overtaking another watch's live event.
+// historyLimit returns the highest revision that the stream may send from history without overtaking an event in
+// another watch's ring.
 func (s *Stream) historyLimit() proto.Revision {
 	switch {
 	case !s.merges():
@@ -105,7 +116,7 @@ func (s *Stream) historyLimit() proto.Revision {
 	return s.sendLimit()
 }
 
-// queueRound moves the rest of the round to the queue.
+// queueRound moves the remaining watches of the current round to the merge queue, which is ordered by revision.
 func (s *Stream) queueRound() {
 	o := &s.order
 	for _, w := range s.round[s.turn:] {
@@ -122,7 +133,7 @@ func (s *Stream) queueRound() {
 	slices.SortStableFunc(o.queue, func(a, b queuedWatch) int { return cmp.Compare(a.next, b.next) })
 }
 
-// unqueue undoes queueRound, for a stream that no longer merges.
+// unqueue moves the watches of the merge queue back to the round, when the stream has stopped merging.
 func (s *Stream) unqueue() {
 	for _, q := range s.order.queue {
 		q.watch.merged = false
@@ -131,7 +142,8 @@ func (s *Stream) unqueue() {
 	s.order.queue = nil
 }
 
-// nextInRing returns the revision of a watch's next live event. A watch that is behind goes to history instead.
+// nextInRing returns the revision of the next unsent event in a watch's ring. ok is false if there is no such event. If
+// the watch is behind its ring, nextInRing queues the watch to read history.
 func (s *Stream) nextInRing(w *watch) (next proto.Revision, ok bool) {
 	if w.skipIfSuspended() {
 		return 0, false
@@ -148,7 +160,8 @@ func (s *Stream) nextInRing(w *watch) (next proto.Revision, ok bool) {
 	return next, next != 0
 }
 
-// sendEarliest builds a frame for the watch with the earliest event, up to the next event of another.
+// sendEarliest builds a frame for the watch that has the earliest unsent event. The frame has no revision later than
+// the next event of any other watch.
 func (s *Stream) sendEarliest(p *pull) {
 	queue := s.order.queue
 	w := queue[0].watch

@@ -6,10 +6,12 @@ import (
 	"troupe/actors"
 )
 
-// LimitQueues replaces Config.QueueBytes. Queues that hold more drain by themselves. It never waits.
+// LimitQueues replaces Config.QueueBytes at run time. A queue that holds more than its new bound drops nothing at once,
+// and shrinks as it is processed. LimitQueues never blocks.
 func (c *Client) LimitQueues(bytes int64) { c.queueBytes.Store(max(bytes, 0)) }
 
-// queuePart returns a part of QueueBytes, if that is set.
+// queuePart returns the current QueueBytes divided by divisor. If QueueBytes is not set, it returns the argument
+// otherwise.
 func (c *Client) queuePart(divisor, otherwise int64) int64 {
 	return cmp.Or(c.queueBytes.Load()/divisor, otherwise)
 }
@@ -28,7 +30,8 @@ func (c *Client) groupBound() actors.Bound {
 
 func (c *Client) cacheBytes() int { return int(c.queuePart(4, int64(c.cfg.bounds.cacheBytes))) }
 
-// extraBytesMax lets the cache hold four of the largest pieces.
+// extraBytesMax returns the most bytes by which a frame may grow for a fast client. The limit lets the history cache
+// hold four of the largest chunks.
 func (c *Client) extraBytesMax() int {
 	most := int64(c.cfg.bounds.extraBytes)
 	return int(min(c.queuePart(16, most), most))

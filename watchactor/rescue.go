@@ -13,27 +13,32 @@ import (
 	"troupe/proto"
 )
 
-// A watch reads history at its client's pace, so a compaction can overtake it. etcd's watcher survives that, because
-// etcd has read its backlog into memory long before. To do the same would cost memory for every watcher that resumes.
+// A watch reads history at its client's pace, so a compaction can overtake the watch. A watcher on etcd survives that,
+// because etcd has read the watcher's backlog into memory long before. But reading ahead would cost memory for every
+// watcher that resumes.
 //
-// Here the backlog is read only when a compaction comes. The store hands over the history as it was just before, and
-// the history reader copies what the overtaken watches still need into rings of their own: it rescues it. Those rings
-// share the bounds of all others, and lose their entries by the same rules.
+// So troupe prefetches the backlog only when a compaction arrives. This prefetch is called a rescue. The store hands
+// over the history as it was just before the compaction. The history reader then copies the events that the overtaken
+// watches still need into new rings. Those rings count against the same bounds as all other rings, and lose their
+// entries by the same rules.
 //
 // A watch that keeps up needs history too, if its ring gets a gap. A follower may apply a large deletion and the
-// compaction after it in one turn, and then the gap is still on its way. So a rescue looks for its watches only when a
-// barrier has passed the hub and all groups.
+// following compaction in one turn of the store. The deletion's gap is then still in a mailbox when the compaction
+// arrives. So a rescue looks for the overtaken watches only after a barrier has passed the hub and all groups.
 
-// Past is the history as it was before a compaction. It is used by one goroutine at a time.
+// Past is the store's history as it was just before a compaction. Only one goroutine may use it at a time.
 type Past interface {
 	Revisions
-	// Release ends its use.
+	// Release frees the history. The Past must not be used afterwards.
 	Release()
 }
 
-// Compacting announces a compaction at a revision, so that the watches that it overtakes can get their events from
-// before. Call it in the store's turn, before History.Position shows the compaction. It never waits, and the Client
-// releases before within seconds. Without this call, those watches are cancelled.
+// Compacting announces a compaction at the given revision. The argument before is the history from before the
+// compaction, from which the watches that the compaction overtakes can still get their events. Without this call, those
+// watches are cancelled.
+//
+// Call Compacting in the store's turn, before History.Position shows the compaction. Compacting never blocks. The
+// Client calls before.Release within seconds.
 func (c *Client) Compacting(revision proto.Revision, before Past) {
 	r := &rescue{past: before, until: revision, bytesLeft: rescueBytesMax, deadline: c.sys.Clock().Now().Add(rescueTime)}
 	r.routed = &barrier{wake: c.history.Tick, revision: revision - 1}
@@ -46,34 +51,36 @@ func (c *Client) Compacting(revision proto.Revision, before Past) {
 	c.history.Tick()
 }
 
-// rescue is the reading for one compaction. It belongs to the history reader.
+// rescue is the state of the prefetch for one compaction, which copies the events that overtaken watches still need
+// into rings. It belongs to the history reader.
 type rescue struct {
 	past      Past
-	until     proto.Revision // the compact revision, from which the store still has everything
-	feeds     []*rescueFeed  // that are incomplete, in the order of reading
+	until     proto.Revision // the compact revision; the store still has this revision and all later ones
+	feeds     []*rescueFeed  // the feeds that are not yet complete, in the order in which they are read
 	routed    *barrier
 	begun     bool
 	bytesLeft int
 	deadline  time.Time
 }
 
-// rescueKey says which watches share a ring. Distances to the compaction differ by less than a factor of two among
-// them, so a watch that is too far behind to be rescued does not take a near one with it.
+// rescueKey groups the overtaken watches that share one ring of a rescue. They have the same range and variant, and
+// their distances to the compact revision differ by less than a factor of two. So if a watch is too far behind for its
+// events to be prefetched, a watch that is nearly current is not cancelled with it.
 type rescueKey struct {
 	keys     Range
 	as       variant
 	distance int
 }
 
-// rescueFeed is one ring of a rescue.
+// rescueFeed is one ring of a rescue, with the cursors of the watches that read it.
 type rescueFeed struct {
 	rescueKey
-	from    proto.Revision // what to read next
+	from    proto.Revision // the next revision to read into the ring
 	ring    *actors.Ring[*run, *watch]
 	cursors []*actors.Cursor[*run, *watch]
 }
 
-// rescued is a watch's cursor in the ring of a rescue, which has its events from a revision on, and below another.
+// rescued is a watch's cursor in the ring of a rescue. That ring has the watch's events with from <= revision < until.
 type rescued struct {
 	cursor      *actors.Cursor[*run, *watch]
 	from, until proto.Revision
@@ -83,8 +90,9 @@ type rescued struct {
 type rescueQueue struct {
 	mu     sync.Mutex
 	list   []*rescue
-	closed bool // the history reader does not run
-	// announced counts the rescues that have yet to find their watches. Meanwhile no watch is cancelled as compacted.
+	closed bool // the history reader is not running
+	// announced counts the rescues that have not yet looked for their overtaken watches. While it is above 0, a watch
+	// without prefetched events waits, and is not cancelled as compacted.
 	announced atomic.Int32
 }
 
@@ -112,7 +120,8 @@ func (q *rescueQueue) endFirst() {
 	r.past.Release()
 }
 
-// setClosed ends all rescues. The reader only stops or restarts together with all streams, so no watch waits for them.
+// setClosed ends all rescues, and sets whether the queue rejects new rescues. No watch is left waiting for an ended
+// rescue, because all streams end whenever the history reader stops or restarts.
 func (q *rescueQueue) setClosed(closed bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -124,7 +133,7 @@ func (q *rescueQueue) setClosed(closed bool) {
 	q.announced.Store(0)
 }
 
-// rescueStep does a short part of the oldest rescue, and reports whether there is more to do.
+// rescueStep does a small part of the oldest rescue's work, and reports whether more work is ready.
 func (c *Client) rescueStep(self actors.Self[*historyRead]) bool {
 	list := c.rescues.all()
 	if len(list) == 0 {
@@ -136,7 +145,8 @@ func (c *Client) rescueStep(self actors.Self[*historyRead]) bool {
 		}
 		left := r.deadline.Sub(c.sys.Clock().Now())
 		if r.routed.pending.Load() > 0 && left > 0 {
-			self.Arm("barrier", left, &historyRead{rescue: true}) // an actor that panics loses it
+			// The barrier is lost if the hub or a group panics, so wait for it only until the deadline.
+			self.Arm("barrier", left, &historyRead{rescue: true})
 			break
 		}
 		r.begin(c)
@@ -158,7 +168,8 @@ func (c *Client) rescueStep(self actors.Self[*historyRead]) bool {
 	return len(list) > 1
 }
 
-// begin gives each overtaken watch a cursor. The nearest watches are read for first, since they tend to need least.
+// begin gives each overtaken watch a cursor in one of the rescue's rings. The rings that start nearest to the compact
+// revision are filled first, because they tend to need the fewest events.
 func (r *rescue) begin(c *Client) {
 	r.begun = true
 	_, compacted := r.past.Position()
@@ -197,11 +208,11 @@ func (r *rescue) addStream(s *Stream, compacted proto.Revision, feeds map[rescue
 	}
 }
 
-// read appends one piece to a feed's ring, and reports whether the feed needs more.
+// read appends the next chunk of history to a feed's ring, and reports whether the feed needs more chunks.
 func (r *rescue) read(c *Client, f *rescueFeed) bool {
 	last := r.until - 1
 	if f.ring.Skip(int64(last)) {
-		return false // its watches have ended or fallen off
+		return false // all the feed's watches have ended, or have lost their place in its ring
 	}
 	if r.bytesLeft <= 0 || c.sys.Clock().Now().After(r.deadline) {
 		f.abandon(last)
@@ -217,20 +228,22 @@ func (r *rescue) read(c *Client, f *rescueFeed) bool {
 		return false
 	}
 	r.bytesLeft -= p.bytes
-	// Watches that keep up must not lose their entries to a rescue.
+	// A rescue must not evict the ring entries of watches that keep up.
 	if p.run != nil && !f.ring.AppendIfFree(p.run.entry()) {
 		f.abandon(last)
 		return false
 	}
 	f.from = p.through + 1
 	if f.from > last && (p.run == nil || p.run.last < last) {
-		f.ring.Gap(int64(r.until), int64(r.until)) // moves the watches past the rest, even without free memory
+		// The remaining revisions have no events. A gap moves the watches past them, and needs no free memory.
+		f.ring.Gap(int64(r.until), int64(r.until))
 	}
 	return f.from <= last
 }
 
-// nextPiece reads for a feed. A revision that would need a reservation comes without its previous values, as it does
-// from etcd once they are compacted. Its events may take what is lent to the rings.
+// nextPiece reads the next chunk of history for a feed. If the previous values of a revision are so large that they
+// would need a reservation, nextPiece reads that revision without them. etcd also omits previous values once they are
+// compacted. The events themselves may take as much memory as the bound of all rings.
 func (r *rescue) nextPiece(c *Client, f *rescueFeed) (*piece, error) {
 	next := piece{keys: f.keys, as: f.as, from: f.from, revision: r.until - 1}
 	if f.as&variantPrevious != 0 {
@@ -244,7 +257,8 @@ func (r *rescue) nextPiece(c *Client, f *rescueFeed) (*piece, error) {
 	return c.readPiece(r.past, next, c.cfg.bounds.catchupBytes, int(c.rings.Limit()))
 }
 
-// abandon frees what has been read, because it cannot save the feed's watches.
+// abandon gives up a feed that cannot be completed. It frees the entries that were read so far, because they cannot
+// save the feed's watches from being cancelled.
 func (f *rescueFeed) abandon(last proto.Revision) {
 	for _, cursor := range f.cursors {
 		cursor.Drop()
@@ -252,10 +266,12 @@ func (f *rescueFeed) abandon(last proto.Revision) {
 	f.ring.Gap(int64(min(f.from, last)), int64(last))
 }
 
-// needsFrom returns the first revision for which a watch depends on the store's history.
+// needsFrom returns the first revision that the watch will have to read from the store's history, because neither its
+// ring nor an earlier rescue has that revision. needs is false if the watch's ring lacks nothing.
 func (w *watch) needsFrom() (from proto.Revision, needs bool) {
 	if !w.subscribed.Load() {
-		return 0, false // its cursor must not be reported as ready before it has a ring
+		// A cursor in a rescue's ring would report the watch as ready, before the watch's own cursor has a ring.
+		return 0, false
 	}
 	missing, needs := w.cursor.NextMissing()
 	from = proto.Revision(missing)
@@ -265,7 +281,7 @@ func (w *watch) needsFrom() (from proto.Revision, needs bool) {
 	return from, needs
 }
 
-// advance consumes the watch's events up to a revision.
+// advance marks the watch's events up to the given revision as sent.
 func (w *watch) advance(through proto.Revision) {
 	w.cursor.Advance(int64(through))
 	w.trimRescued()
@@ -274,7 +290,7 @@ func (w *watch) advance(through proto.Revision) {
 	}
 }
 
-// trimRescued closes the cursors of rescues from which the watch needs nothing more.
+// trimRescued closes the watch's cursors in the rings of rescues from which the watch needs no more events.
 func (w *watch) trimRescued() {
 	if len(w.rescued) == 0 {
 		return
@@ -285,7 +301,8 @@ func (w *watch) trimRescued() {
 	}
 }
 
-// sendRescued serves the first watch that is behind, whose next revision is compacted, or cancels it.
+// sendRescued serves w, the first watch in the catch-up queue, when its next revision is compacted. It sends the events
+// that a rescue has prefetched for w, or waits for them. If those events are not available, it cancels w as compacted.
 func (s *Stream) sendRescued(p *pull, w *watch, from, revision, compacted proto.Revision) {
 	if len(w.rescued) == 0 && s.client.rescues.announced.Load() > 0 {
 		s.retryLater()
@@ -296,7 +313,7 @@ func (s *Stream) sendRescued(p *pull, w *watch, from, revision, compacted proto.
 	case lost:
 		s.remove(w)
 		s.reportCompacted(w.id, compacted)
-	case next == nil: // not read yet; the cursor will report the watch again
+	case next == nil: // not prefetched yet; the rescue's cursor will report the watch as ready
 		s.catchup.pop()
 		s.catchup.turn = len(s.catchup.queue) > 0
 	case next.run == nil || p.covers(s.client.cfg.bounds.catchupBytes+s.extraBytes()):
@@ -304,9 +321,11 @@ func (s *Stream) sendRescued(p *pull, w *watch, from, revision, compacted proto.
 	}
 }
 
-// nextRescued returns what a rescue has read for the watch from a revision on, or nil.
+// nextRescued returns the next chunk that a rescue has prefetched for the watch, beginning at the revision from. next
+// is nil if that chunk has not been read yet. lost is true if no rescue can supply the revision.
 func (w *watch) nextRescued(from proto.Revision) (next *piece, lost bool) {
-	if len(w.rescued) == 0 || from < w.rescued[0].from { // it has lost entries of its ring since
+	// If from precedes the rescued revisions, the watch has lost entries of its own ring since the rescue began.
+	if len(w.rescued) == 0 || from < w.rescued[0].from {
 		return nil, true
 	}
 	cursor := w.rescued[0].cursor
@@ -317,7 +336,7 @@ func (w *watch) nextRescued(from proto.Revision) (next *piece, lost bool) {
 	if !ended {
 		return next, false
 	}
-	// Up to the cursor's position there are no further events.
+	// The rescue's ring has nothing more for this cursor. The watch has no further events up to the cursor's position.
 	position, _ := cursor.Position()
 	through := proto.Revision(position)
 	return &piece{through: through}, through < from

@@ -2,7 +2,8 @@ package watchactor
 
 import "time"
 
-// sendRate measures how fast a client reads. It counts the bytes sent, and forgets them over sendRateWindow.
+// sendRate estimates how fast a client reads. It counts the bytes that were sent, and lets that count decay to zero
+// over sendRateWindow.
 type sendRate struct {
 	bytes int
 	at    time.Time
@@ -20,14 +21,15 @@ func (r *sendRate) add(now time.Time, bytes int) {
 	r.bytes, r.at = bytes, now
 }
 
-// extraBytes returns how much larger than usual the stream's next response may be.
+// extraBytes returns by how many bytes the stream's next frame may exceed the usual size.
 //
-// Every response waits for the scheduler and for gRPC, and a piece of history also for the reader and the disk. On a
-// busy member that takes milliseconds whatever the size, so a fixed size limits a watch to less than the write rate.
-// A response may therefore have half of what the client has just read. Slow, stalled and paced streams get no extra.
+// Every frame waits for Go's scheduler and for gRPC. A frame of history also waits for the history reader and for the
+// disk. On a busy member, these waits take milliseconds whatever the frame's size. With frames of a fixed size, a watch
+// could therefore be slower than the writes, and never catch up. So a frame may be half as large as the amount that the
+// client has read recently. Slow, stalled and paced streams read too little to get extra bytes.
 func (s *Stream) extraBytes() int {
 	b := s.client.cfg.bounds
-	usual := 2 * b.catchupBytes // a piece with its previous values
+	usual := 2 * b.catchupBytes // the usual size of a chunk of history with its previous values
 	if s.rate.bytes/2 <= usual {
 		return 0
 	}

@@ -5,10 +5,13 @@ import (
 	"troupe/proto"
 )
 
-// sharedBatch is a batch for the group that ranges share. It has a part for each of those ranges that it touches.
+// sharedBatch is a batch of events for the overflow group, which serves all ranges that have no group of their own. The
+// batch has one part for each of those ranges that it touches.
 type sharedBatch struct {
 	parts []part
-	bytes int // of the whole batch, which any window pins, or of the copies that a backlog keeps
+	// bytes is the size of the store's whole batch, because any part keeps that batch alive. In a batch that a
+	// sharedBacklog has queued, it is the size of the copied events.
+	bytes int
 }
 
 func (*sharedBatch) message() {}
@@ -16,7 +19,8 @@ func (*sharedBatch) message() {}
 // Size is the memory that the message keeps alive.
 func (b *sharedBatch) Size() int { return b.bytes + len(b.parts)*partBytes }
 
-// part is one range's window of a batch. Without events it is a gap for that range alone.
+// part is the slice of a batch from the first to the last event of one range, and may include events of other ranges. A
+// part without events is a gap for that range alone.
 type part struct {
 	keys        Range
 	events      []proto.Event
@@ -34,7 +38,7 @@ func (p *part) ownBytes() (bytes int) {
 	return bytes
 }
 
-// copyOwn returns those events in a list of their own.
+// copyOwn returns a new slice with only those of the part's events that are in the part's range.
 func (p *part) copyOwn() []proto.Event {
 	own := make([]proto.Event, 0, p.matches)
 	for i := range p.events {
@@ -45,18 +49,21 @@ func (p *part) copyOwn() []proto.Event {
 	return own
 }
 
-// sharedBacklog decides what the shared group keeps once its mailbox is full. If all later batches became a gap, a
-// flood on one range would send the watches of every other range to history. So each range keeps as much as a mailbox
-// of its own would hold, and only a range that exceeds this gets a gap.
+// sharedBacklog decides which events the overflow group still queues once its mailbox is full. If all later batches
+// became a gap, a flood of writes to one range would force the watches of all other ranges in the group to read
+// history. So each range may queue as much as a mailbox of its own would hold. Only a range that exceeds this bound
+// gets a gap.
 type sharedBacklog struct {
-	bound actors.Bound // for each range
+	bound actors.Bound // the bound for each single range
 	used  map[Range]actors.Bound
-	bytes int64 // kept for all ranges together
-	// gaps are the ones that may still grow, because only batches have followed them.
+	bytes int64 // the size of what is queued for all ranges together
+	// gaps has the queued gap of each range that may still be extended, because no message other than batches has been
+	// queued after that gap.
 	gaps map[Range]*part
 }
 
-// add returns what has to be queued in place of b, or nil if earlier gaps now cover all of it.
+// add returns the batch that has to be queued in place of b. It returns nil if all parts of b have only extended
+// earlier gaps. dropped is true if any part of b has become a gap or has extended one.
 func (l *sharedBacklog) add(b *sharedBatch) (queued *sharedBatch, dropped bool) {
 	if l.used == nil {
 		l.used = make(map[Range]actors.Bound)
@@ -70,7 +77,7 @@ func (l *sharedBacklog) add(b *sharedBatch) (queued *sharedBatch, dropped bool) 
 			continue
 		}
 		if bytes := p.ownBytes(); p.events != nil && l.reserve(p.keys, bytes) {
-			p.events = p.copyOwn() // a window would pin the events of the other ranges
+			p.events = p.copyOwn() // copy, or the slice would keep the events of the other ranges alive
 			queued.bytes += bytes
 		} else {
 			p.events = nil
@@ -90,7 +97,8 @@ func (l *sharedBacklog) add(b *sharedBatch) (queued *sharedBatch, dropped bool) 
 	return queued, dropped
 }
 
-// reserve counts a part against the bound of a range, and reports whether the range may keep it.
+// reserve counts a part of the given size against the bounds of its range and of the whole backlog. It returns false if
+// one of those bounds is already reached.
 func (l *sharedBacklog) reserve(keys Range, bytes int) bool {
 	used := l.used[keys]
 	if used.Messages >= l.bound.Messages || used.Bytes >= l.bound.Bytes || l.bytes/sharedMailboxesMax >= l.bound.Bytes {

@@ -6,19 +6,21 @@ import (
 	"troupe/proto"
 )
 
-// subscriptionBarrier makes every batch after a watch's creation follow its subscription in the hub's mailbox. So a new
-// watch needs no history, and its first events are in order with those of its stream. Nobody waits while holding the
-// mutex.
+// subscriptionBarrier orders new watches against the store's batches. In the hub's mailbox, every batch with a revision
+// after a watch's creation follows that watch's subscription. So a new watch does not have to read history, and its
+// first events are in order with the events of the stream's other watches. Nobody blocks while holding the mutex.
 type subscriptionBarrier struct {
 	mu sync.Mutex
-	// revision is the highest of any batch or subscription so far.
+	// revision is the highest revision of any batch or subscription so far.
 	revision proto.Revision
-	// subscriptions counts those sent. watched is false while the hub has no watch, and none is on its way.
+	// subscriptions counts the subscriptions that were sent to the hub. watched is false while the hub has no watch, and
+	// no subscription is on its way there.
 	subscriptions uint64
 	watched       bool
 }
 
-// admit runs before the hub is told of the revisions up to last. It reports whether the hub needs them.
+// admit must be called before the hub is sent the revisions up to last. It returns false if nobody is watching, so that
+// the hub does not need them.
 func (e *subscriptionBarrier) admit(last proto.Revision) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -26,7 +28,8 @@ func (e *subscriptionBarrier) admit(last proto.Revision) bool {
 	return e.watched
 }
 
-// subscribe sends a new watch to the hub. If a batch has overtaken it, it counts as created after that batch.
+// subscribe sends a new watch's subscription to the hub. If a batch with a later revision than w.created has been
+// admitted meanwhile, the watch counts as created at that batch's revision.
 func (c *Client) subscribe(w *watch) {
 	e := &c.entrance
 	e.mu.Lock()
@@ -42,7 +45,8 @@ func (c *Client) subscribe(w *watch) {
 	c.tellHub(subscribe{watch: w})
 }
 
-// closeAfter stops the batches, unless a watch has subscribed after the one with that number.
+// closeAfter stops the batches to the hub, which calls it when it has no watch left. number is that of the newest
+// subscription that the hub has seen. If a later subscription is on its way, the batches continue.
 func (e *subscriptionBarrier) closeAfter(number uint64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
