@@ -15,8 +15,8 @@ import (
 	"troupe/proto"
 )
 
-// spansPerFlag is the most ranges in one printed --keep-revisions flag. It keeps the flag below Linux's limit of 128
-// KiB for one argument.
+// spansPerFlag is the most ranges in one printed --keep-revisions flag. It keeps the flag below Linux's limit of
+// 128 KiB for one argument.
 const spansPerFlag = 1000
 
 // revisionSpan is a range of revisions that includes both first and last.
