@@ -1,5 +1,5 @@
-// Package values makes stored values readable, for the command line and the console: it decodes, indents and compares
-// them. Its results may hold any byte, so callers escape them.
+// Package values makes stored values readable for the command line and the console: it decodes, indents and compares
+// them. The results may contain any byte, so callers must escape them before display.
 package values
 
 import (
@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// shownBytesMax bounds what a decoder or indentation may make of one value.
+// shownBytesMax limits how large one value may become through decoding or indentation.
 const shownBytesMax = 16 << 20
 
 // IsText reports whether a value is UTF-8 without control characters other than tabs and line ends.
@@ -19,8 +19,8 @@ func IsText(value []byte) bool {
 	})
 }
 
-// Indent returns a JSON object or array with one element on each line. Numbers and the order of fields stay as they
-// are. It reports false for any other value.
+// Indent formats a JSON object or array with one element on each line. It changes neither the numbers nor the order of
+// fields. It returns false for any other value, and if the indentation would exceed shownBytesMax.
 func Indent(value []byte) ([]byte, bool) {
 	value = bytes.Trim(value, " \t\r\n")
 	if len(value) == 0 || value[0] != '{' && value[0] != '[' || indentationBytes(value) > shownBytesMax {
@@ -33,7 +33,8 @@ func Indent(value []byte) ([]byte, bool) {
 	return indented.Bytes(), true
 }
 
-// indentationBytes estimates the blanks that Indent adds. 20 kB of nested brackets would take 200 MB.
+// indentationBytes estimates how many spaces Indent would add to value. The total grows with the square of the nesting
+// depth: 20 kB of nested brackets would need 200 MB.
 func indentationBytes(value []byte) (total int64) {
 	var depth int64
 	var quoted bool
@@ -46,7 +47,7 @@ func indentationBytes(value []byte) (total int64) {
 		case quoted:
 		case c == '{' || c == '[':
 			depth++
-			total += 4 * depth // for the closing bracket too
+			total += 4 * depth // includes the line of the closing bracket
 		case c == '}' || c == ']':
 			depth--
 		case c == ',':

@@ -10,10 +10,11 @@ import (
 	"troupe/cmd/troupectl/internal/kube"
 )
 
-// JSONWarning returns what to show with the diff of a write that replaces a JSON object or array by something that is
-// not JSON. It is empty for any other write. It gives the place but quotes nothing, since the value may be a secret.
+// JSONWarning returns a warning if a write replaces a JSON object or array with something that is not valid JSON, and
+// "" for any other write. The warning is shown with the diff. It gives the position of the syntax error, but quotes
+// nothing, because the value may be a secret.
 func JSONWarning(before, after []byte) string {
-	before, _ = kube.Inflate(before) // what cannot be inflated is no JSON
+	before, _ = kube.Inflate(before) // a value that cannot be decompressed does not count as JSON
 	after, _ = kube.Inflate(after)
 	if _, wasJSON := Indent(before); !wasJSON {
 		return ""

@@ -8,8 +8,11 @@ import (
 
 var toLineFeeds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 
-// KeepLineEnds undoes what a browser's text area does to a value: it makes all line ends alike. Each unchanged line
-// gets its own end back, a changed one that of the line it replaces, and an added one that of its neighbour.
+// KeepLineEnds restores the line endings of original in edited, which comes from a browser's text area. A text area
+// converts all line endings to one kind.
+//
+// An unchanged line gets its own ending back. A changed line gets the ending of the line that it replaces. An added
+// line gets the ending of its neighbour.
 func KeepLineEnds(original, edited string) string {
 	edited = toLineFeeds.Replace(edited)
 	if !strings.Contains(original, "\r") {
@@ -45,8 +48,9 @@ func lineEnds(text string) (ends []string) {
 	return ends
 }
 
-// writeLines writes text in the place of old, whose first line had ends[0]. It matches lines by their content first,
-// because the diff of many changes includes unchanged lines.
+// writeLines writes text, which replaces the lines in old, with the original line endings. ends[0] is the ending of the
+// first line of old. A line of text that also occurs in old gets the ending that it had there, because a diff with many
+// changes may include unchanged lines in one edit.
 func writeLines(result *strings.Builder, old, text string, ends []string) {
 	endsByLine := map[string][]string{}
 	replaced := 0
@@ -65,7 +69,7 @@ func writeLines(result *strings.Builder, old, text string, ends []string) {
 			endsByLine[line] = own[1:]
 		}
 		if line == "\n" && end == "\n" && strings.HasSuffix(result.String(), "\r") {
-			end = "\r\n" // or the two ends would merge into one
+			end = "\r\n" // otherwise the previous "\r" and this "\n" would read as one line ending
 		}
 		result.WriteString(strings.Replace(line, "\n", end, 1))
 	}
