@@ -9,8 +9,8 @@ import (
 // SetStopping makes the health service and /readyz report that the member is about to stop. Requests are still served.
 func (s *Server) SetStopping() { s.state.SetStopping() }
 
-// LongestRoundTrip estimates how long the most distant connection of a client port needs to hear from the member and to
-// answer. It is 0 where the kernel does not tell. A TCP proxy hides the link behind it.
+// LongestRoundTrip estimates the longest network round trip among the connections on the client ports. It returns 0 if
+// the kernel provides no estimate. For a client behind a TCP proxy, only the link to the proxy is measured.
 func (s *Server) LongestRoundTrip() (longest time.Duration) {
 	limits := &s.admission.Limits
 	for _, c := range s.conns.List() {
@@ -21,13 +21,15 @@ func (s *Server) LongestRoundTrip() (longest time.Duration) {
 	return longest
 }
 
-// GoAway moves clients to other members without refusing a request, because clientv3 does not retry a refused write.
-// It closes the client ports, sends GOAWAY and ends the calls that never finish by themselves. It returns when all
-// client connections have closed or ctx ends. Stop must follow.
+// GoAway moves clients to other members before this member stops. It rejects no request, because clientv3 does not
+// retry a rejected write. Instead it closes the client ports, sends GOAWAY, and ends the calls that would never finish
+// by themselves, such as watches.
+//
+// GoAway returns when all client connections have closed, or when ctx ends. The caller must then call Stop.
 func (s *Server) GoAway(ctx context.Context) {
 	s.SetStopping()
 	if !s.state.Ready() {
-		return // waiting requests would never be served
+		return // requests that wait for readiness would never finish, so do not wait for them
 	}
 	var wait sync.WaitGroup
 	for _, port := range s.ports() {
@@ -36,7 +38,7 @@ func (s *Server) GoAway(ctx context.Context) {
 	wait.Wait()
 	wait.Go(s.grpc.GracefulStop)
 	wait.Go(s.sharedGRPC.GracefulStop)
-	wait.Go(func() { _ = s.client.Shutdown(ctx) }) // Stop closes what is left
+	wait.Go(func() { _ = s.client.Shutdown(ctx) }) // Stop closes any connections that remain
 	s.state.EndStreams()
 	gone := make(chan struct{})
 	s.background.Go(func() {

@@ -10,17 +10,18 @@ import (
 	"troupe/gateway/internal/upstream"
 )
 
-// The interfaces through which the gateway uses the actors, and their values.
+// These aliases name the interfaces through which the gateway calls the member's actors, and the types that those
+// interfaces use.
 type (
 	// Raft proposes entries and confirms reads. *raftactor.Client satisfies it.
 	Raft = upstream.Raft
-	// Store reads the published state; see AdaptStore.
+	// Store reads the state that the store has published. AdaptStore creates one.
 	Store = upstream.Store
 	// State summarises one published state of the store.
 	State = upstream.State
 	// Sizes are the sizes of the database file.
 	Sizes = upstream.Sizes
-	// HashKV is the hash of a history.
+	// HashKV is the hash of the keys and their revisions, as the HashKV call returns it.
 	HashKV = upstream.HashKV
 	// Housekeeping is a Store that can defragment, hash and copy its database.
 	Housekeeping = upstream.Housekeeping
@@ -36,7 +37,7 @@ type (
 	WatchFrame = upstream.WatchFrame
 	// Auth identifies callers. *authactor.Client satisfies it.
 	Auth = upstream.Auth
-	// Auditor takes audit records without blocking. *audit.Log satisfies it.
+	// Auditor accepts audit records without blocking. *audit.Log satisfies it.
 	Auditor = upstream.Auditor
 )
 
@@ -48,5 +49,5 @@ func NewRequestTimes(r prometheus.Registerer) (*RequestTimes, error) {
 	return telemetry.NewRequestTimes(r)
 }
 
-// TokenOf returns the token of the call that ctx belongs to, or "".
+// TokenOf returns the authentication token of the call that ctx belongs to, or "".
 func TokenOf(ctx context.Context) string { return guard.TokenOf(ctx) }

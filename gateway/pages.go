@@ -15,24 +15,24 @@ import (
 	"troupe/raftactor/transport/peerapi"
 )
 
-// LogLevel is how the level of the log is read and changed while the process runs. Its methods may be called by any
-// goroutine.
+// LogLevel reads and changes the log level while the process runs. Its methods are safe for concurrent use.
 type LogLevel interface {
-	// Level is the name of the level.
+	// Level returns the name of the current level.
 	Level() string
-	// SetLevel changes it; an unknown name is an error that lists the known ones, and changes nothing.
+	// SetLevel changes the level. For an unknown name it changes nothing, and returns an error that lists the valid names.
 	SetLevel(name string) error
 }
 
-// Backup is what the routes under /backup need of the continuous backup.
+// Backup is the part of the continuous backup that the HTTP routes under /backup use.
 type Backup interface {
-	// Report never waits.
+	// Report returns the state of the backup. It never blocks.
 	Report() backuphealth.Report
-	// TakeBase returns once a base that began after the call is complete.
+	// TakeBase takes a base backup. It returns once a base backup that began after the call is complete.
 	TakeBase(ctx context.Context) (backuphealth.Base, error)
 }
 
-// setUpPages makes the servers of the debug and metrics ports, and adds Introspect to the client port.
+// setUpPages creates the servers for the debug and metrics ports. It also registers the Introspect service on the
+// client port, unless the debug pages have their own port.
 func (s *Server) setUpPages() {
 	c, m := &s.cfg, pagesMember{s}
 	facts.Register(c.Registry, facts.Config{ID: c.Member, ServerVersion: c.Versions.Server,
@@ -55,8 +55,8 @@ func (s *Server) setUpPages() {
 	}
 }
 
-// clientMux serves HTTP/1.1 on the client port: health, metrics, the JSON gateway and, unless they have a port of their
-// own, the debug pages.
+// clientMux returns the HTTP handler of the client port. It serves health checks, metrics and the JSON gateway, and
+// also the debug pages unless those have their own port.
 func (s *Server) clientMux() (http.Handler, error) {
 	mux := http.NewServeMux()
 	s.site.RegisterMetrics(mux)

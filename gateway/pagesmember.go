@@ -27,7 +27,8 @@ import (
 	"troupe/storeactor"
 )
 
-// pagesMember implements pages.Member. It bypasses the guard: probes reveal no key, and the debug pages need root.
+// pagesMember implements pages.Member. It bypasses the guard's permission checks. That is safe because health probes
+// reveal no keys, and the debug pages themselves require the root role.
 type pagesMember struct{ s *Server }
 
 func (m pagesMember) State() health.State {
@@ -49,7 +50,7 @@ func (m pagesMember) ReadIndex(ctx context.Context) (proto.Index, error) {
 	return m.s.cfg.Raft.ReadIndex(ctx)
 }
 
-// Read reads the first key, and counts as a client's read in the metrics.
+// Read is the read that a health probe makes. It reads the first key, and counts as a client's read in the metrics.
 func (m pagesMember) Read(ctx context.Context, linearizable bool) (err error) {
 	s := m.s
 	defer func(began time.Time) {
@@ -60,12 +61,14 @@ func (m pagesMember) Read(ctx context.Context, linearizable bool) (err error) {
 	if linearizable {
 		if err := s.linearize(ctx); err != nil {
 			if errors.Is(err, context.DeadlineExceeded) {
-				err = raftactor.ErrTimeout // the probe's deadline is shorter than a request's, and means the same
+				err = raftactor.ErrTimeout // report the probe's shorter deadline like a request timeout
 			}
 			return errors.New(status.Convert(rpcerr.Status(err)).Message())
 		}
 	} else if s.store.ReadsWait() {
-		return nil // a restart would only begin the install again
+		// Reads are blocked while a snapshot is installed. Report success, because a failed liveness probe would restart the
+		// member, and the install would only begin again.
+		return nil
 	}
 	began := time.Now()
 	result, err := s.cfg.Store.Range(ctx,
@@ -132,14 +135,15 @@ func (m pagesMember) Usage() usage.Report {
 
 func (m pagesMember) Leases() leaseactor.Inspection {
 	i := m.s.cfg.Leases.Inspect()
-	i.Leases = m.s.cfg.Store.LeaseCount() // only the leader's lease actor has the leases
+	i.Leases = m.s.cfg.Store.LeaseCount() // use the store's count, because the lease actor holds leases only on the leader
 	return i
 }
 
 var errKeysBeforeReady = status.Error(codes.Unavailable, "troupe: this member shows no keys until it is ready")
 
 func (m pagesMember) Keyspace(ctx context.Context, q storeactor.KeyspaceQuery) (storeactor.Keyspace, error) {
-	if !m.s.state.Ready() && !m.s.state.Alone() { // its users may be older than a withdrawal
+	// Until the member has caught up, its users and roles may be outdated, and still grant access that has been revoked.
+	if !m.s.state.Ready() && !m.s.state.Alone() {
 		return storeactor.Keyspace{}, errKeysBeforeReady
 	}
 	return m.s.cfg.Store.Keyspace(ctx, q)
@@ -160,7 +164,7 @@ func (m pagesMember) WatchConnections() map[uint64]*conn.Conn {
 // watchers maps the number of each open watch stream to its *conn.Conn.
 type watchers struct{ sync.Map }
 
-// note adds a stream, if it has a number, until remove is called.
+// note records the connection of a watch stream until remove is called. A stream with the number 0 is not recorded.
 func (w *watchers) note(ctx context.Context, number uint64) (remove func()) {
 	if number == 0 {
 		return func() {}
