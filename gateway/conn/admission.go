@@ -6,26 +6,33 @@ import (
 	"time"
 )
 
-// Budget says how many connections a Set can afford. Its methods must not wait.
+// Budget decides how many connections a Set may have. Its methods must not block.
 //
-// A probe or an operator cannot be told from a flood before its first request, so no connection is refused. Each is
-// either kept or evictable. It is kept while an HTTP request runs on it, and for good from its first gRPC call, if the
-// budget allows. All others are evictable: silent, in a handshake, idle, or beyond the budget. When there are too many
-// of those, the oldest of the port that has most is closed for a new one.
+// Before its first request, a health probe or an operator cannot be told from a flood of clients. So no new connection
+// is rejected. Instead, each connection is either "kept" or "evictable":
+//   - A connection is kept while an HTTP request runs on it, and permanently from its first gRPC call on. In both
+//     cases, the budget must allow it.
+//   - Every other connection is evictable: it has sent nothing, is in a handshake, is idle, or exceeds the budget.
 //
-// For example, 874 watches fill a limit of 1,024 descriptors. The next client is accepted into its port's reserve but
-// not kept, so the application refuses its watch with an error. The probe that comes after it is answered.
+// If there are too many evictable connections when a new one arrives, the port with the most closes its oldest.
+//
+// For example, 874 connections with watches fill a limit of 1,024 file descriptors. The next client is accepted into
+// its port's reserve, but is not kept, so the application rejects its watch with an error. A probe that connects after
+// that client still gets a response.
 type Budget interface {
-	// MayKeep reports whether one more connection may be kept. again says that it has been kept for an earlier request.
+	// MayKeep reports whether one more connection may be kept, in addition to kept others. again is true if the connection
+	// has already been kept for an earlier request.
 	MayKeep(kept int64, again bool) bool
-	// EvictableMax returns how many evictable connections all ports may have, and how many each may have in any case.
+	// EvictableMax returns the limits on evictable connections. all is the limit for all ports together. reserve is the
+	// number that each port may have even if that limit is reached.
 	EvictableMax(kept int64) (all, reserve int64)
-	// Evicting is called before a connection is closed for a new one.
+	// Evicting is called before a connection is closed to make space for a new one.
 	Evicting(*Conn)
 }
 
-// makeRoom evicts connections until the port may take a new one. It waits while all are protected: in a burst, the
-// oldest ones have sent their requests and only wait for a processor.
+// makeRoom evicts connections until the port may accept a new one. If all candidates are still protected from eviction,
+// it waits. In a burst, even the oldest connections have already sent their requests, and are only waiting for CPU
+// time.
 func (p *Port) makeRoom() {
 	for p.set.Budget != nil && p.detecting.Err() == nil {
 		victim, fits := p.nextVictim()
@@ -42,7 +49,8 @@ func (p *Port) makeRoom() {
 	}
 }
 
-// nextVictim returns a connection to close, or else reports whether a new one fits.
+// nextVictim returns the connection to evict next. If victim is nil, fits reports whether the port may accept a new
+// connection anyway.
 func (p *Port) nextVictim() (victim *Conn, fits bool) {
 	s := p.set
 	s.mu.Lock()
@@ -61,13 +69,14 @@ func (p *Port) nextVictim() (victim *Conn, fits bool) {
 		victim = fullest.oldestUnprotected(reserve / 2)
 	}
 	if victim != nil {
-		victim.unlist() // so that no request can have it kept any more
+		victim.unlist() // so that a request can no longer turn the victim into a kept connection
 	}
 	return victim, int64(p.evictable.Len()) < reserve
 }
 
-// oldestUnprotected returns a connection whose grace is over, or nil. It spares up to activeMax that have a running
-// call or unread input; without that bound, keepalive streams could fill the reserve. The caller holds the set's lock.
+// oldestUnprotected returns the port's oldest evictable connection whose grace period has ended, or nil. It skips up to
+// activeMax connections that have a running call or unread input. Without that limit, lease keepalive streams could
+// fill the port's whole reserve. The caller holds the set's lock.
 func (p *Port) oldestUnprotected(activeMax int64) *Conn {
 	var active []*Conn
 	for e, now := p.evictable.Front(), time.Now(); e != nil; e = e.Next() {
@@ -86,15 +95,18 @@ func (p *Port) oldestUnprotected(activeMax int64) *Conn {
 	return nil
 }
 
-// protect keeps the connection from being evicted for a time.
+// protect prevents the connection from being evicted during the grace period that starts now.
 func (c *Conn) protect(grace time.Duration) {
 	c.set.mu.Lock()
 	defer c.set.mu.Unlock()
 	c.protected = time.Now().Add(grace)
 }
 
-// EndGrace offers the place of a connection that is not kept to the next one, because its call was refused. Otherwise
-// a reserve of 16 would pass 64 clients a second, and a probe would wait 10 s behind a burst of 640.
+// EndGrace shortens the grace period of a connection that is not kept, so that the connection can soon be evicted for
+// the next one. Call it after rejecting the connection's call.
+//
+// With the full requestGrace, a reserve of 16 connections would admit only 64 clients a second, and a health probe
+// would wait 10 s behind a burst of 640 clients.
 func (c *Conn) EndGrace() {
 	if c.Kept() {
 		return
@@ -110,7 +122,8 @@ func (c *Conn) EndGrace() {
 // Kept reports whether the connection is within the budget and safe from eviction.
 func (c *Conn) Kept() bool { return c.kept.Load() }
 
-// Keep keeps the connection if the budget allows that now. It fails with net.ErrClosed.
+// Keep turns the connection into a kept connection if the budget allows that now; Kept reports the outcome. Keep
+// returns net.ErrClosed if the connection is closed.
 func (c *Conn) Keep() error {
 	c.set.mu.Lock()
 	defer c.set.mu.Unlock()
@@ -122,8 +135,8 @@ func (c *Conn) Keep() error {
 	return nil
 }
 
-// BeginRequest keeps the connection until EndRequest, if the budget allows. It returns the number of running HTTP
-// requests, including this one.
+// BeginRequest marks the start of an HTTP request. If the budget allows, the connection is kept, and so is safe from
+// eviction, until EndRequest. BeginRequest returns the number of running HTTP requests, including this one.
 func (c *Conn) BeginRequest() int {
 	c.set.mu.Lock()
 	defer c.set.mu.Unlock()
@@ -170,13 +183,13 @@ type Kind struct {
 	open atomic.Int64
 }
 
-// Open returns the number of connections.
+// Open returns the number of open connections of this kind.
 func (k *Kind) Open() int64 { return k.open.Load() }
 
-// Kind returns what the connection counts as, or nil.
+// Kind returns the Kind under which the connection is counted, or nil.
 func (c *Conn) Kind() *Kind { return c.kind.Load() }
 
-// CountAs sets the connection's kind, unless k is nil or it carries gRPC already.
+// CountAs sets the connection's kind to k. It does nothing if k is nil, or if the connection already carries gRPC.
 func (c *Conn) CountAs(k *Kind) {
 	if k == nil || c.Kind() == k || c.grpc.Load() {
 		return

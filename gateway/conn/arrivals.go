@@ -9,14 +9,18 @@ import (
 	"google.golang.org/grpc/tap"
 )
 
-// arrivalsPerTurn is how many calls of one connection begin before its reader lets other goroutines run.
+// arrivalsPerTurn is how many calls a connection's reader goroutine starts before it yields to other goroutines.
 const arrivalsPerTurn = 32
 
-// PaceArrivals returns a function that grpc-go runs in a connection's reader before it starts a handler. One read can
-// hold thousands of small calls. Without a pause all their handlers would be runnable at once, and each step of every
-// other client's call would wait behind them, before any gate has seen them. It also has the connection kept.
+// PaceArrivals returns a function that grpc-go runs in a connection's reader goroutine before it starts each handler.
+// The function yields the processor after every arrivalsPerTurn calls. It also marks the connection as kept, if the
+// budget allows.
 //
-// The pause costs throughput, so there is none once a single connection has made all calls for a second.
+// One read from a socket can contain thousands of small calls. Without the yield, all their handlers would become
+// runnable at once. Every step of every other client's call would then wait behind them in Go's run queue, before the
+// fair queues (package fair) could order them.
+//
+// Yielding costs throughput, so it stops once a single connection has made all calls for a second.
 func PaceArrivals() tap.ServerInHandle {
 	var last atomic.Pointer[Conn]
 	var switched atomic.Int64

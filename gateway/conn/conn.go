@@ -14,16 +14,16 @@ import (
 
 // Conn is an accepted connection. Read and Write carry plaintext; only one goroutine may read at a time.
 type Conn struct {
-	net.Conn // the socket
+	net.Conn // the raw socket
 	// ID numbers the connections of a Set from 1.
 	ID uint64
 	// Since is when the connection was accepted.
 	Since time.Time
-	// Session is the application's state.
+	// Session is the application's state for this connection.
 	Session Session
-	// Spent says that an HTTP/1.1 request was not read to its end, so the connection cannot carry another.
+	// Spent is true if an HTTP/1.1 request was not read to its end, so that the connection cannot carry another request.
 	Spent atomic.Bool
-	// Uploading says that the current HTTP/1.1 request has a body, of which a part may be still to come.
+	// Uploading is true if the current HTTP/1.1 request has a body, part of which may not have arrived yet.
 	Uploading atomic.Bool
 
 	set     *Set
@@ -31,26 +31,27 @@ type Conn struct {
 	secure  atomic.Pointer[tlsStream] // nil without TLS, and during the handshake
 	replay  replay
 	ready   readiness
-	grpc    atomic.Bool // it carries gRPC calls, whatever else it carries
+	grpc    atomic.Bool // true if the connection carries gRPC calls, possibly beside other HTTP
 	written atomic.Int64
-	// arrivals counts its gRPC calls.
+	// arrivals counts the connection's gRPC calls.
 	arrivals atomic.Uint64
 	release  release
 
-	port *Port // nil unless a port has accepted it
-	// endDetection ends a wait of protocol detection that closing the socket does not end.
+	port *Port // the port that accepted the connection, or nil
+	// endDetection cancels protocol detection, including the waits that closing the socket does not interrupt.
 	endDetection context.CancelFunc
 
-	// These are written under the set's lock.
+	// The following fields are written only while the set's lock is held.
 	kept      atomic.Bool
 	everKept  bool
 	kind      atomic.Pointer[Kind]
 	requests  int
-	element   *list.Element // in port.evictable
-	protected time.Time     // from eviction, until then
+	element   *list.Element // the entry in port.evictable, or nil
+	protected time.Time     // the connection cannot be evicted before this time
 }
 
-// addr is a remote address that leads back to its connection, because gRPC tells a handler only the address.
+// addr is a remote address with a pointer back to its connection. A gRPC handler can get only the peer's address, so At
+// and Of find the connection through this type.
 type addr struct {
 	net.Addr
 	conn *Conn
@@ -123,8 +124,9 @@ func (c *Conn) notifyClose() {
 	}
 }
 
-// Linger closes a connection whose client may still be sending: first the write side, then, after discarding input for
-// a bounded time, the rest. An immediate close would reset the connection and could lose the last response.
+// Linger closes a connection whose client may still be sending. It closes the write side first, discards input for a
+// limited time, and then closes the rest. An immediate close would reset the connection, and the client could lose the
+// last response.
 func (c *Conn) Linger() {
 	c.notifyClose()
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
@@ -134,10 +136,11 @@ func (c *Conn) Linger() {
 	_ = c.Close()
 }
 
-// httpConn is a connection as the HTTP server sees it.
+// httpConn wraps a connection that is handed to the HTTP server.
 type httpConn struct{ *Conn }
 
-// Close implements net.Conn. net/http closes at once after most last responses, even if the body is still arriving.
+// Close implements net.Conn. It uses Linger if a request body may still be arriving. After most final responses,
+// net/http closes the connection at once, and the resulting reset could lose that response.
 func (c httpConn) Close() error {
 	if c.Uploading.Load() {
 		c.Linger()
@@ -146,28 +149,30 @@ func (c httpConn) Close() error {
 	return c.Conn.Close()
 }
 
-// Output tells how far a client has read.
+// Output shows how much of a connection's output has reached the client.
 type Output struct {
-	// Delivered counts the bytes that have left the kernel's send queue. It lags by a write in progress.
+	// Delivered counts the bytes that have left the kernel's send queue. It is too low while a write is in progress.
 	Delivered int64
-	// Queued is the length of that queue, or 0 if it is not known.
+	// Queued is the number of bytes in the kernel's send queue, or 0 if that is not known.
 	Queued int64
 }
 
-// RoundTrip returns a generous estimate of the link's round trip, or 0 if it is not known. The client's kernel answers
-// for it, so a program that has stopped reading does not raise it.
+// RoundTrip returns a generous estimate of the network round trip to the client, or 0 if it is not known. The estimate
+// comes from TCP acknowledgements, which the client's kernel sends, so a client program that has stopped reading does
+// not raise it.
 func (c *Conn) RoundTrip() time.Duration { return roundTrip(c.Conn) }
 
-// Output returns the current numbers. It never waits.
+// Output returns the connection's current Output. It never blocks.
 func (c *Conn) Output() Output {
 	written, queued := c.written.Load(), unsent(c.Conn)
 	return Output{Delivered: written - queued, Queued: queued}
 }
 
-// replay holds bytes that protocol detection has read and that the next reader must see.
+// replay holds the bytes that protocol detection has already read from a connection, and that the next reader must
+// receive first.
 type replay []byte
 
-// take moves bytes to p, and frees the buffer with the last of them.
+// take moves bytes from the buffer to p, and frees the buffer once it is empty.
 func (r *replay) take(p []byte) int {
 	n := copy(p, *r)
 	*r = (*r)[n:]

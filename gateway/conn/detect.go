@@ -23,29 +23,31 @@ const (
 
 var errDetectTooLarge = errors.New("conn: too much input before the protocol is known")
 
-// Hello is what a connection's first bytes say about it.
+// Hello is the result of protocol detection for a connection.
 type Hello struct {
 	// GRPC is true for gRPC and false for other HTTP.
 	GRPC bool
 
-	// shared is true for HTTP/2 that may go on to carry both gRPC and other requests.
+	// shared is true for an HTTP/2 connection that may later carry both gRPC calls and other HTTP requests.
 	shared bool
 }
 
 // pending is a connection whose protocol is not known yet.
 type pending struct {
 	*Conn
-	ctx         context.Context // ends with Conn.endDetection
-	offersHTTP1 bool            // in its ClientHello
+	ctx         context.Context // canceled by Conn.endDetection
+	offersHTTP1 bool            // true if the client's TLS ClientHello offers http/1.1
 }
 
-// step starts the next step of detection, which fails after timeout and may be evicted after grace.
+// step starts the next step of protocol detection. The step fails after timeout, and the connection may be evicted
+// after grace.
 func (c *pending) step(timeout, grace time.Duration) {
 	c.protect(grace)
 	c.setDeadline(time.Now().Add(timeout))
 }
 
-// setDeadline moves the end of the current step. Once detection has ended, reads time out regardless.
+// setDeadline changes the deadline of the current step of detection. Once detection has been canceled, reads time out
+// at once, whatever the deadline.
 func (c *pending) setDeadline(deadline time.Time) {
 	_ = c.SetDeadline(deadline)
 	if c.ctx.Err() != nil {
@@ -56,7 +58,8 @@ func (c *pending) setDeadline(deadline time.Time) {
 // IsGRPC reports whether a request with this content type is a gRPC call.
 func IsGRPC(contentType string) bool { return strings.HasPrefix(contentType, "application/grpc") }
 
-// detect runs the TLS handshake, if any, and reads until the protocol is known. What it has read stays in c.replay.
+// detect runs the TLS handshake, if the port uses TLS, and reads until the connection's protocol is known. The bytes
+// that it has read stay in c.replay for the server.
 func (p *Port) detect(c *pending) (Hello, error) {
 	if err := p.handshake(c); err != nil {
 		return Hello{}, err
@@ -75,7 +78,8 @@ func (p *Port) detect(c *pending) (Hello, error) {
 	case !isHTTP2:
 		return Hello{}, nil
 	}
-	// Wait for the client's SETTINGS here: gRPC delays a graceful stop for a connection that has not sent them.
+	// Wait for the client's SETTINGS frame before handing the connection over. grpc-go would delay a graceful stop for a
+	// connection that has not sent that frame.
 	in := &peeker{conn: c.Conn, offset: len(http2.ClientPreface)}
 	frames := in.framer()
 	if _, err := frames.ReadFrame(); err != nil {
@@ -92,7 +96,8 @@ func (p *Port) detect(c *pending) (Hello, error) {
 	return Hello{GRPC: state == nil || p.cfg.GRPC != nil}, nil
 }
 
-// awaitInput waits for the first byte until the connection is evicted: pools connect long before they send a request.
+// awaitInput waits for the connection's first byte. It has no timeout, because connection pools connect long before
+// they send a request. An idle connection can still be evicted.
 func (p *Port) awaitInput(c *pending) error {
 	if len(c.replay) > 0 {
 		return nil
@@ -103,8 +108,8 @@ func (p *Port) awaitInput(c *pending) error {
 	return err
 }
 
-// handshake secures the connection if the port asks for it. It waits for the first byte, so that a silent connection
-// takes none of the Handshaker's slots.
+// handshake runs the TLS handshake if the port uses TLS. It first waits for the client's first byte, so that a
+// connection which sends nothing does not occupy one of the Handshaker's limited slots.
 func (p *Port) handshake(c *pending) error {
 	if p.tls == nil {
 		return nil
@@ -131,9 +136,12 @@ func (p *Port) handshake(c *pending) error {
 	return nil
 }
 
-// firstRequest tells gRPC from other HTTP/2 by the first request. Most gRPC clients send none before they have the
-// server's SETTINGS, so it sends firstSettings; the real ones follow from the chosen server. That server must not see
-// the extra acknowledgement: grpc-go would ignore it, but net/http would close the connection.
+// firstRequest reads the first request of an HTTP/2 connection, to decide whether the client speaks gRPC or other HTTP.
+//
+// Most gRPC clients send no request before they have received the server's SETTINGS. So firstRequest sends
+// firstSettings, and the chosen server sends its real SETTINGS later. The client then sends one acknowledgement more
+// than that server expects. grpc-go ignores it, but net/http would close the connection, so firstRequest removes the
+// extra acknowledgement from the input of an HTTP connection.
 func (p *Port) firstRequest(c *pending, in *peeker, frames *http2.Framer) (Hello, error) {
 	if _, err := io.WriteString(c, firstSettings); err != nil {
 		return Hello{}, err
@@ -148,7 +156,8 @@ func (p *Port) firstRequest(c *pending, in *peeker, frames *http2.Framer) (Hello
 			if !c.offersHTTP1 {
 				return Hello{GRPC: true}, nil
 			}
-			// The acknowledgement may be still to come, and the timeout may have interrupted a frame.
+			// No request has come, so choose HTTP. Keep reading, because the SETTINGS acknowledgement may not have arrived yet.
+			// Restart at the beginning of the frame, because the timeout may have interrupted it.
 			isHTTP, in.offset, frames = true, start, in.framer()
 			c.step(SetupTimeout, tlsGrace)
 			continue
@@ -167,7 +176,7 @@ func (p *Port) firstRequest(c *pending, in *peeker, frames *http2.Framer) (Hello
 				return Hello{GRPC: true}, nil
 			}
 			isHTTP = true
-			frames.ReadMetaHeaders = nil // further requests are skipped undecoded
+			frames.ReadMetaHeaders = nil // skip further requests without decoding their headers
 			c.step(SetupTimeout, tlsGrace)
 		}
 	}
@@ -180,7 +189,8 @@ func isGRPCRequest(fields []hpack.HeaderField) bool {
 	})
 }
 
-// peekPreface reports whether the connection starts with the HTTP/2 preface. It waits for no more input than decides.
+// peekPreface reports whether the connection starts with the HTTP/2 preface. It returns as soon as the bytes received
+// so far settle that.
 func (c *Conn) peekPreface() (bool, error) {
 	for {
 		n := min(len(c.replay), len(http2.ClientPreface))

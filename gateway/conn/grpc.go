@@ -14,10 +14,11 @@ import (
 	"troupe/gateway/internal/demux"
 )
 
-// uploadChunkBytes is more than small calls bring at once, and less than a TLS record holds.
+// uploadChunkBytes is the size from which a read counts as part of an upload. It is more than small calls deliver in
+// one read, and less than a full TLS record.
 const uploadChunkBytes = 8 << 10
 
-// grpcConn is a connection as the gRPC server gets it.
+// grpcConn wraps a connection that is handed to the gRPC server.
 type grpcConn struct {
 	demux.Conn
 	session   Session
@@ -25,7 +26,8 @@ type grpcConn struct {
 	acks      ackJoiner
 	window    window
 	goAwayDue bool
-	// adopted is closed at the handshake. Before it, a graceful stop closes the connection without GOAWAY.
+	// adopted is closed when grpc-go runs its handshake for the connection. Until then, a graceful stop would close the
+	// connection without sending GOAWAY.
 	adopted chan struct{}
 }
 
@@ -38,21 +40,25 @@ func newGRPCConn(c demux.Conn, session Session) *grpcConn {
 // Write implements net.Conn.
 func (c *grpcConn) Write(p []byte) (int, error) {
 	if len(p) >= yieldBytesMin && len(p) < yieldBytesMax && c.session.Streams() > 1 {
-		// One event often goes to many streams, and the scheduler runs the writer as soon as the first has woken it.
-		// Yielding lets the others queue their messages, which then leave in one write instead of one each.
+		// One watch event often goes to many streams, and Go's scheduler runs the writer as soon as the first stream has
+		// woken it. Yielding lets the other streams queue their messages, which are then sent in one write instead of one
+		// write each.
 		runtime.Gosched()
 	}
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	c.window.raise(p, time.Now) // p is grpc-go's write buffer, which it does not read again
+	c.window.raise(p, time.Now) // modifies p, which is safe: grpc-go does not read its write buffer again
 	n, err := c.acks.Write(p)
 	c.sendDueGoAway()
 	return n, err
 }
 
-// ReadOnReady lets the handlers run between the pieces of an upload, if memory is scarce. grpc-go would otherwise copy
-// a stream's whole window before its handler gets to charge or refuse it. On a member that lacks CPU time, 75 puts of
-// 1 MiB would so take 75 MiB that nothing counts.
+// ReadOnReady reads the next input. If memory is scarce, it yields after each large read, so that handlers can run
+// between the chunks of an upload.
+//
+// Without the yield, grpc-go would buffer a stream's whole flow-control window before the handler could charge that
+// memory or reject the call. On a member that is short of CPU time, 75 puts of 1 MiB would then hold 75 MiB that no
+// limit accounts for.
 func (c *grpcConn) ReadOnReady(size int, pool mem.BufferPool) (*[]byte, int, error) {
 	buffer, n, err := c.Conn.ReadOnReady(size, pool)
 	if n >= uploadChunkBytes && c.session.Crowded() {
@@ -61,14 +67,15 @@ func (c *grpcConn) ReadOnReady(size int, pool mem.BufferPool) (*[]byte, int, err
 	return buffer, n, err
 }
 
-// Close implements net.Conn. When it returns, grpc-go ends all remaining streams at once.
+// Close implements net.Conn. It calls Session.EndStreams before it returns, because grpc-go then ends all remaining
+// streams at once.
 func (c *grpcConn) Close() error {
 	defer c.session.EndStreams()
 	return c.Conn.Close()
 }
 
-// ReadOnReady takes a buffer from the pool only when there is input. grpc-go looks for this method; without it, every
-// idle connection would hold a read buffer.
+// ReadOnReady waits for input, and only then takes a buffer from the pool to read into. grpc-go uses this method if a
+// connection has it. Without it, every idle connection would hold a read buffer.
 func (c *Conn) ReadOnReady(size int, pool mem.BufferPool) (*[]byte, int, error) {
 	if len(c.replay) > 0 {
 		return readInto(c, size, pool)
@@ -79,7 +86,7 @@ func (c *Conn) ReadOnReady(size int, pool mem.BufferPool) (*[]byte, int, error) 
 	return c.ready.readOnReady(c.Conn, size, pool)
 }
 
-// readInto is ReadOnReady for a reader that needs the buffer while it waits.
+// readInto implements ReadOnReady for a plain io.Reader, which has to hold the buffer while it waits for input.
 func readInto(from io.Reader, size int, pool mem.BufferPool) (*[]byte, int, error) {
 	b := pool.Get(size)
 	n, err := from.Read(*b)
@@ -87,11 +94,11 @@ func readInto(from io.Reader, size int, pool mem.BufferPool) (*[]byte, int, erro
 		pool.Put(b)
 		return nil, 0, err
 	}
-	return b, n, nil // an error that came with bytes comes again
+	return b, n, nil // if an error came together with the bytes, the next read returns it again
 }
 
-// Credentials makes a gRPC server report the handshake that a Port has done: the AuthInfo of a call's peer is a
-// credentials.TLSInfo under TLS, and nil otherwise.
+// Credentials returns transport credentials for a gRPC server whose TLS handshakes a Port has already done. With them,
+// the AuthInfo of a call's peer is a credentials.TLSInfo on a TLS connection, and nil on other connections.
 func Credentials() credentials.TransportCredentials {
 	return portCredentials{insecure.NewCredentials()}
 }

@@ -12,10 +12,12 @@ const (
 	pingAckBytes  = frameHeaderBytes + 8
 )
 
-// ackJoiner delays a lone ping acknowledgement until the next write, or for pingAckDelay. gRPC clients send a ping with
-// nearly every request to estimate bandwidth; acknowledging it at once costs a system call per request.
+// ackJoiner saves system calls by delaying a write that consists only of an HTTP/2 ping acknowledgement. It sends the
+// acknowledgement with the next write, or after pingAckDelay. gRPC clients send a ping with nearly every request to
+// estimate bandwidth, so acknowledging each at once would cost one more system call per request.
 //
-// It never reorders bytes, so it need not follow frames: payload that looks like an acknowledgement is only delayed.
+// ackJoiner never reorders bytes, so it need not track frame boundaries. Payload that happens to look like an
+// acknowledgement is merely delayed.
 type ackJoiner struct {
 	to io.Writer
 
@@ -23,7 +25,7 @@ type ackJoiner struct {
 	held  []byte
 	timer *time.Timer
 	armed bool
-	err   error // of the first failed write
+	err   error // the error of the first failed write
 }
 
 // Write implements io.Writer.
@@ -49,7 +51,7 @@ func (a *ackJoiner) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// arm starts the timer unless it still runs for an earlier acknowledgement. The caller holds the lock.
+// arm starts the timer, unless it is still running for an earlier acknowledgement. The caller holds the lock.
 func (a *ackJoiner) arm() {
 	switch {
 	case a.armed:
@@ -68,7 +70,7 @@ func (a *ackJoiner) expire() {
 	a.flush()
 }
 
-// flush writes what is held. The caller holds the lock.
+// flush writes the held bytes. The caller holds the lock.
 func (a *ackJoiner) flush() {
 	if len(a.held) > 0 {
 		_, a.err = a.to.Write(a.held)

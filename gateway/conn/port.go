@@ -21,20 +21,23 @@ type Server interface {
 	Serve(net.Listener) error
 }
 
-// PortConfig says who serves the connections of a port. All callbacks are optional.
+// PortConfig configures a port and names the servers for its connections. All callbacks are optional.
 type PortConfig struct {
-	// GRPC and HTTP serve the connections; one of them may be nil. GRPC needs Credentials. HTTP gets decrypted
-	// connections, so it must accept unencrypted HTTP/2. Under TLS they share connections, on the terms of demux.
+	// GRPC and HTTP serve the connections, and one of them may be nil. GRPC must use Credentials. HTTP receives
+	// connections that are already decrypted, so it must accept unencrypted HTTP/2. With TLS, both servers may share one
+	// connection, and so must be configured as package demux requires.
 	GRPC, HTTP Server
-	// Hold, if not nil, keeps gRPC clients connecting until it is closed.
+	// Hold, if not nil, delays gRPC clients until the channel is closed. To the clients, the connection appears to be
+	// still connecting.
 	Hold <-chan struct{}
-	// TurnAway decides whether a client that cannot be held is disconnected instead of served.
+	// TurnAway is called for a client that should wait for Hold, but cannot because too many connections are waiting. If
+	// it returns true, the client is disconnected. Otherwise the client is served at once.
 	TurnAway func() bool
 	// Accepted decides whether a new connection is served, before anything is read from it.
 	Accepted func(*Conn) bool
-	// Kind is what the port's connections count as, and GRPCKind what those do that carry gRPC. Both may be nil.
+	// Kind counts the port's connections, and GRPCKind counts them instead once they carry gRPC. Both may be nil.
 	Kind, GRPCKind *Kind
-	// Paused is told why accepting has failed temporarily.
+	// Paused is called with the error when accepting a connection has failed temporarily.
 	Paused func(error)
 }
 
@@ -46,12 +49,13 @@ type Port struct {
 	tls        *TLSListener // nil without TLS
 	grpc, http handoff
 	pending    atomic.Int64
-	evictable  list.List       // of *Conn, oldest first; guarded by the set's lock
-	ctx        context.Context // ends with Close
+	evictable  list.List       // the port's evictable *Conn, oldest first; guarded by the set's lock
+	ctx        context.Context // canceled by Close
 	cancel     context.CancelFunc
 	closeOnce  sync.Once
 	draining   atomic.Bool
-	// detecting ends with ctx or during a drain. The reads of pending connections then time out.
+	// detecting is the context of protocol detection. It is canceled by Close, or shortly after Drain begins. The reads of
+	// pending connections then time out.
 	detecting    context.Context
 	endDetection context.CancelFunc
 }
@@ -69,8 +73,8 @@ func (s *Set) NewPort(l net.Listener, cfg PortConfig) *Port {
 	return p
 }
 
-// Serve runs until the listener fails, Close or Drain is called or one of the servers stops. It returns an error only
-// in the first case, and always closes the listener.
+// Serve accepts connections until the listener fails, Close or Drain is called, or one of the servers stops. It returns
+// an error only if the listener has failed. It always closes the listener.
 func (p *Port) Serve() error {
 	var wait, routes sync.WaitGroup
 	defer routes.Wait()
@@ -106,7 +110,8 @@ func (p *Port) Serve() error {
 	}
 }
 
-// admit makes a socket a pending connection, or closes it and returns nil.
+// admit wraps an accepted socket as a pending, evictable connection. If PortConfig.Accepted rejects the connection,
+// admit closes it and returns nil.
 func (p *Port) admit(raw net.Conn) *pending {
 	p.makeRoom()
 	c := &pending{Conn: p.set.Add(rawsocket.Wrap(raw))}
@@ -146,7 +151,8 @@ func (p *Port) route(c *pending) {
 	}
 }
 
-// dispatch reports whether a server has taken the connection.
+// dispatch hands the connection to the server for its protocol, through demux if it may be shared. It reports whether
+// the server has taken the connection.
 func (p *Port) dispatch(c *Conn, hello Hello) bool {
 	c.CountAs(p.cfg.Kind)
 	if !hello.shared {
@@ -158,7 +164,8 @@ func (p *Port) dispatch(c *Conn, hello Hello) bool {
 	}), hello)
 }
 
-// hand gives a server its part of c, which is all of it unless c is shared, and reports whether the server took it.
+// hand passes part to the server that hello selects, and reports whether the server has taken it. part is c itself, or
+// that server's side of c if both servers share c.
 func (p *Port) hand(c *Conn, part demux.Conn, hello Hello) bool {
 	switch {
 	case hello.GRPC && p.cfg.GRPC == nil, !hello.GRPC && p.cfg.HTTP == nil:
@@ -183,7 +190,8 @@ func (p *Port) hand(c *Conn, part demux.Conn, hello Hello) bool {
 	}
 }
 
-// Close stops accepting and closes the pending connections. Those that a server has taken stay open.
+// Close stops accepting, and closes the connections whose protocol is not known yet. Connections that a server has
+// already taken stay open.
 func (p *Port) Close() {
 	p.closeOnce.Do(func() {
 		p.cancel()

@@ -10,26 +10,32 @@ import (
 // goAwayFrame is a GOAWAY with no error and the highest stream ID, so it cancels no call (RFC 9113, section 6.8).
 const goAwayFrame = "\x00\x00\x08\x07\x00\x00\x00\x00\x00" + "\x7f\xff\xff\xff\x00\x00\x00\x00"
 
-// refusalMemory is how long a refusal counts beyond the delay. It outlasts the back-off of a client that retries.
+// refusalMemory is how much longer than its delay Conn.Refused remembers a refusal. It is longer than the back-off of a
+// client that retries.
 const refusalMemory = 5 * time.Minute
 
-// release is the state of asking a client to reconnect.
+// release holds the state that decides when a client is asked to reconnect, so that a load balancer can send it to
+// another member.
 type release struct {
-	firstRefusal atomic.Int64 // the connection's age then, or 0
+	firstRefusal atomic.Int64 // the connection's age at the first refusal, or 0
 	lastRefusal  atomic.Int64
-	outage       atomic.Uint64 // of the last refusal
+	outage       atomic.Uint64 // the outage number at the last refusal
 	asked        atomic.Bool
 	grpc         atomic.Pointer[grpcConn] // nil without gRPC, and once GOAWAY has been sent
 }
 
-// Refused notes a call that another member might have served. If the first such call was at least delay ago, it
-// asks the client to use a new connection. Running calls go on, and the client closes this one after the last.
-// In another outage, or after a long time without a refusal, the next is the first again.
+// Refused records that a call was rejected which another member might have served. If the first such refusal was at
+// least delay ago, Refused asks the client to open a new connection. Running calls continue, and the client closes this
+// connection after the last of them.
+//
+// A refusal counts as the first again if it has a different outage number than the previous one, or if the previous one
+// was long ago (see refusalMemory).
 func (c *Conn) Refused(outage uint64, delay time.Duration) {
 	r, age := &c.release, int64(time.Since(c.Since))
 	sameOutage := r.outage.Load() == outage
 	gap, first := time.Duration(age-r.lastRefusal.Load()), r.firstRefusal.Load()
-	defer r.lastRefusal.Store(age) // last, so that a concurrent call sees either the gap or the new first refusal
+	// Store lastRefusal last, so that a concurrent call sees either the long gap or the new firstRefusal.
+	defer r.lastRefusal.Store(age)
 	defer r.outage.Store(outage)
 	if first == 0 || !sameOutage || gap > delay+refusalMemory {
 		r.firstRefusal.Store(age)
@@ -39,14 +45,14 @@ func (c *Conn) Refused(outage uint64, delay time.Duration) {
 	}
 }
 
-// ForgetRefusals makes the next refusal the first.
+// ForgetRefusals resets the connection's refusals, so that the next call of Refused starts the delay again.
 func (c *Conn) ForgetRefusals() { c.release.firstRefusal.Store(0) }
 
 // Released reports whether the client should reconnect. An HTTP handler then responds with "Connection: close".
 func (c *Conn) Released() bool { return c.release.asked.Load() }
 
-// goAway writes the frame itself, because grpc-go can only drain all connections at once. If grpc-go is in the middle
-// of a write, that is left to the next refusal.
+// goAway sends GOAWAY on this one connection. It writes the frame itself, because grpc-go can only drain all its
+// connections at once. If grpc-go is in the middle of a write, goAway does nothing, and the next refusal tries again.
 func (r *release) goAway() {
 	g := r.grpc.Load()
 	if g == nil || !g.writing.TryLock() {
@@ -59,8 +65,9 @@ func (r *release) goAway() {
 	}
 }
 
-// insist is goAway for a connection that will soon be closed, so no later refusal could make up for a busy moment.
-// It does not wait for the client.
+// insist is like goAway, but sends the frame even if grpc-go is in the middle of a write, by waiting in a new
+// goroutine. It is for a connection that will soon be closed, where no later refusal would try again. insist never
+// blocks.
 func (r *release) insist() {
 	r.asked.Store(true)
 	if g := r.grpc.Swap(nil); g != nil {
@@ -73,7 +80,8 @@ func (r *release) insist() {
 	}
 }
 
-// sendDueGoAway leaves it to the next write if a frame is incomplete. The caller holds the writing lock.
+// sendDueGoAway writes the GOAWAY frame if one is due. If grpc-go has written only part of a frame, GOAWAY stays due
+// until the next write. The caller holds the writing lock.
 func (c *grpcConn) sendDueGoAway() {
 	if c.goAwayDue && c.window.betweenFrames() {
 		c.goAwayDue = false

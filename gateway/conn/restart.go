@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// Drain closes the listener and waits until each pending connection has reached its server or has been closed, or ctx
-// ends. Close would lose requests: under TLS a client sends its first one while its connection is still pending.
+// Drain closes the listener, and waits until each pending connection has reached its server or has been closed, or
+// until ctx ends. Calling Close instead would lose requests: with TLS, a client sends its first request while its
+// protocol is still being detected.
 func (p *Port) Drain(ctx context.Context) {
 	p.draining.Store(true)
 	_ = p.listener.Close()
@@ -19,8 +20,9 @@ func (p *Port) Drain(ctx context.Context) {
 	}
 }
 
-// hold delays the server's SETTINGS until PortConfig.Hold is closed. A gRPC client regards the connection as still
-// connecting and uses its other endpoints. Half of the budget stays free for HTTP probes.
+// hold delays the server's SETTINGS frame until PortConfig.Hold is closed. Until then, a gRPC client regards the
+// connection as still connecting, and uses its other endpoints. At most half of the evictable connections are held like
+// this, so that HTTP health probes can still connect.
 func (p *Port) hold(c *pending) error {
 	select {
 	case <-p.cfg.Hold:
@@ -48,7 +50,7 @@ func (p *Port) hold(c *pending) error {
 	}
 }
 
-// halfFull reports whether the port's pending connections are more than half of those that may be evictable.
+// halfFull reports whether the port's pending connections exceed half of the budget's limit on evictable connections.
 func (p *Port) halfFull() bool {
 	if p.set.Budget == nil {
 		return false

@@ -12,22 +12,24 @@ import (
 type Session interface {
 	// Streams returns the number of open long-lived streams.
 	Streams() int64
-	// EndStreams may end those streams. The gRPC server waits for it when it closes the connection.
+	// EndStreams may end the connection's long-lived streams. When the gRPC server closes the connection, it waits for
+	// this method to return.
 	EndStreams()
 	// Calls returns the number of running calls, including streams.
 	Calls() int64
-	// Crowded reports whether clients hold most of the memory that they may have.
+	// Crowded reports whether all clients together hold more than half of the memory that is available to clients.
 	Crowded() bool
 	// Closed is called once, after the connection has been closed.
 	Closed()
 }
 
-// Set tracks the open connections of all ports. The gRPC and HTTP servers know only those that have spoken, so a
-// shutdown needs it to close the others. Set the exported fields before the first Add.
+// Set tracks the open connections of all ports. The gRPC and HTTP servers know only the connections whose protocol has
+// been detected, so a shutdown needs the Set to close the others. Assign the exported fields before the first call of
+// Add.
 type Set struct {
 	// NewSession creates the state of a new connection. It is required.
 	NewSession func(*Conn) Session
-	// Budget bounds the connections. Without it none is evicted.
+	// Budget limits the number of connections. If it is nil, no connection is evicted.
 	Budget Budget
 
 	mu     sync.Mutex
@@ -58,7 +60,7 @@ func (s *Set) Add(raw net.Conn) *Conn {
 	return c
 }
 
-// remove reports whether the connection was open.
+// remove takes a connection out of the set, and reports whether it was still open.
 func (s *Set) remove(c *Conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -14,8 +14,8 @@ import (
 // TLSListener marks a listener on which a Port serves TLS. Its Accept returns raw connections.
 type TLSListener struct {
 	net.Listener
-	// Handshake runs the server's handshake on c and checks the client's certificate. It calls alpn with the
-	// protocols that the client offers, to get those of the server.
+	// Handshake runs the server side of the TLS handshake on c, and checks the client's certificate. It calls alpn with
+	// the protocols that the client offers, and alpn returns the protocols that the server supports.
 	Handshake func(ctx context.Context, c net.Conn, alpn func([]string) []string) (*tls.Conn, error)
 	// AlsoPlain allows connections without TLS too.
 	AlsoPlain bool
@@ -33,8 +33,9 @@ type tlsStream struct {
 // Read implements io.Reader.
 func (s *tlsStream) Read(p []byte) (int, error) { return s.conn.Read(p) }
 
-// readOnReady waits for one byte of plaintext. Only then does it take a buffer, which it fills with what crypto/tls has
-// already received. Polling the socket instead would miss those records.
+// readOnReady waits for one byte of plaintext. Only then does it take a buffer from the pool, which it fills with the
+// data that crypto/tls has already received. Polling the socket for input instead would miss records that crypto/tls
+// has buffered.
 func (s *tlsStream) readOnReady(size int, pool mem.BufferPool) (*[]byte, int, error) {
 	n, err := s.conn.Read(s.first[:])
 	if n == 0 {
@@ -49,10 +50,11 @@ func (s *tlsStream) readOnReady(size int, pool mem.BufferPool) (*[]byte, int, er
 		n += more
 	}
 	s.socket.paused = false
-	return buffer, n, nil // crypto/tls repeats a permanent error in the next read
+	return buffer, n, nil // err can be dropped: crypto/tls returns a permanent error again in the next read
 }
 
-// Write implements io.Writer. It sends all records in one system call, where crypto/tls makes one for each.
+// Write implements io.Writer. It sends many TLS records in one system call, whereas crypto/tls alone makes one call for
+// each record.
 func (s *tlsStream) Write(p []byte) (int, error) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -72,11 +74,11 @@ func (s *tlsStream) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// notifyClose sends close_notify if that is possible without waiting.
+// notifyClose sends the TLS close_notify alert, if that is possible without blocking.
 func (s *tlsStream) notifyClose() {
 	s.socket.closing.Store(true)
 	if !s.socket.mu.TryLock() {
-		return // a write may be waiting for the client
+		return // a write may be blocked on the client
 	}
 	intact := s.socket.err == nil
 	s.socket.mu.Unlock()
@@ -88,22 +90,23 @@ func (s *tlsStream) notifyClose() {
 // batches holds empty *[]byte buffers.
 var batches sync.Pool
 
-// tlsSocket is the socket as crypto/tls sees it.
+// tlsSocket wraps the raw socket for crypto/tls, so that writes can be batched and reads can be paused.
 type tlsSocket struct {
 	net.Conn
 	owner *Conn
-	// replay and paused belong to the reading goroutine. While paused, a read times out without a system call.
+	// Only the reading goroutine uses replay and paused. While paused is true, a read times out without a system call.
 	replay replay
 	paused bool
-	// closing makes writes fail instead of waiting.
+	// closing makes a write fail if it would block.
 	closing atomic.Bool
 
-	mu    sync.Mutex // the reading goroutine writes too: alerts and key updates
+	mu    sync.Mutex // needed because the reading goroutine also writes: alerts and key updates
 	batch *[]byte
-	err   error // of the first failed write, after which the record stream is broken
+	err   error // the error of the first failed write, after which the record stream is broken
 }
 
-// AskToReconnect is for whoever has run the handshake, once that no longer trusts its certificate.
+// AskToReconnect asks the client to open a new connection. The code that ran the handshake calls it once it no longer
+// trusts the client's certificate.
 func (s *tlsSocket) AskToReconnect() { s.owner.release.insist() }
 
 // Read implements net.Conn.
@@ -112,7 +115,7 @@ func (s *tlsSocket) Read(p []byte) (int, error) {
 	case len(s.replay) > 0:
 		return s.replay.take(p), nil
 	case s.paused:
-		return 0, os.ErrDeadlineExceeded // crypto/tls resumes after a read timeout
+		return 0, os.ErrDeadlineExceeded // a timeout, because crypto/tls can resume reading after one
 	default:
 		return s.Conn.Read(p)
 	}

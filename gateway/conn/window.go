@@ -6,13 +6,16 @@ import (
 )
 
 const (
-	// WindowBytes is the connection window that a gRPC server must be given for connections that bypass demux. It grows
-	// from there to windowBytesMax, the most that grpc-go's own estimation reaches.
+	// WindowBytes is the initial HTTP/2 connection window that a gRPC server must be configured with, for connections that
+	// do not go through demux. The window grows from there up to windowBytesMax, which is also the maximum of grpc-go's
+	// own window estimation.
 	WindowBytes    = 64 << 10
 	windowBytesMax = 16 << 20
-	// windowPeriod is how long a client may need to send one window, and so how long a request waits behind others.
+	// windowPeriod is the time that a client should need at most to send one full window. It therefore limits how long a
+	// request waits behind others on the same connection.
 	windowPeriod = time.Second
-	// From burstCallsMin open calls on, the window holds a frame of the largest size for each.
+	// If a connection has at least burstCallsMin open calls, its window grows to burstCallBytes for each call, which is
+	// one frame of the largest size.
 	burstCallsMin  = 128
 	burstCallBytes = 16 << 10
 
@@ -21,33 +24,40 @@ const (
 	windowUpdateBytes  = frameHeaderBytes + 4
 )
 
-// window grows a connection's flow-control window to the most that the client has sent in one windowPeriod.
+// window sizes the HTTP/2 flow-control window of a connection. It grows the window to the most that the client has sent
+// in one windowPeriod.
 //
-// A client writes all that the window allows to its socket. On a slow link, small requests then wait behind large ones,
-// even behind canceled ones. Without window they stay in the client's HTTP/2 layer, where streams take turns.
+// A client writes as much to its socket as the window allows. With a large window on a slow link, small requests would
+// wait in the socket behind large ones, even behind canceled ones. With a small window, the data stays in the client's
+// HTTP/2 layer, where the streams take turns.
 //
-// But headers need no window. A client that sends 20,000 puts at once would begin them all while their bodies wait, and
-// each call that has begun takes memory. So many open calls enlarge the window too.
+// Headers, however, are not subject to flow control. A client that sends 20,000 puts at once would start all of these
+// calls while their bodies wait, and each started call takes memory on the server. So a large number of open calls
+// enlarges the window too.
 //
-// grpc-go renews the window on receipt and does not enforce it. So its updates tell how much has arrived, and raising
-// one enlarges the window for good. Unlike its own estimation, this needs no pings.
+// grpc-go sends a WINDOW_UPDATE as soon as data arrives, and does not enforce the connection window. So its updates
+// show how much has arrived, and raising the increment in one update enlarges the window permanently. Unlike grpc-go's
+// own estimation, this needs no pings.
 type window struct {
-	// fixed says that frames are only followed, because demux needs the window that it knows.
+	// fixed is true if the window must not grow, because demux relies on its configured size. Frame boundaries are still
+	// tracked.
 	fixed bool
-	// session, if set, knows the open calls.
+	// session, if not nil, provides the number of open calls.
 	session Session
-	// grown is what has been added to WindowBytes.
+	// grown is the number of bytes by which the window has grown beyond WindowBytes.
 	grown int
-	// received and elapsed count the bytes and the time of the current period, up to the last update.
+	// received and elapsed are the bytes received and the time spent in the current period, up to the last WINDOW_UPDATE.
 	received int
 	elapsed  time.Duration
 	last     time.Time
-	// header holds the first headerBytes of a frame header that a write has split. payload is what is left of a frame.
+	// header holds the first headerBytes bytes of a frame header that is split across writes. payload is the number of
+	// payload bytes of the current frame that have not been written yet.
 	header               [frameHeaderBytes]byte
 	headerBytes, payload int
 }
 
-// raise follows the frames that the server writes, and changes its window updates in place. It skips one that is split.
+// raise tracks the frames in p, which the server is about to write, and raises the increments of the connection's
+// WINDOW_UPDATE frames in place. It leaves an update unchanged if it is split across two writes.
 func (w *window) raise(p []byte, now func() time.Time) {
 	for len(p) > w.payload {
 		p, w.payload = p[w.payload:], 0
@@ -78,7 +88,8 @@ func (w *window) grow(bytes int, now time.Time) int {
 	return more
 }
 
-// forBurst returns the window that the open calls need. Lasting streams have long sent their requests.
+// forBurst returns the window size that the connection's open calls need. Long-lived streams are not counted, because
+// they sent their requests long ago.
 func (w *window) forBurst() int {
 	if w.session == nil {
 		return 0
