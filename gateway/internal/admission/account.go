@@ -1,15 +1,16 @@
 package admission
 
-// Account is the pool as an actor uses it: no method waits. The bytes exist already, or are allocated at once.
+// Account gives an actor access to the memory pool. None of its methods blocks. The bytes that it charges must already
+// be allocated, or be allocated right away.
 type Account struct{ pool *pool }
 
-// Account returns the store's way to the pool.
+// Account returns the Account through which the store charges memory to the pool.
 func (g *Gateway) Account() Account { return Account{&g.pool} }
 
 // Take charges bytes if they are free, and reports whether it did.
 func (a Account) Take(bytes int64) bool { return a.take(bytes, bytes) }
 
-// Overdraw is Take up to the point at which the pool is overdrawn.
+// Overdraw is like Take, but may exceed the pool's capacity, by up to 1/headroomDivisor of that capacity.
 func (a Account) Overdraw(bytes int64) bool {
 	return a.take(bytes, bytes-a.pool.capacity.Load()/headroomDivisor)
 }
@@ -23,13 +24,13 @@ func (a Account) take(bytes, needed int64) bool {
 	return true
 }
 
-// Charge is Take for work that cannot be refused.
+// Charge charges bytes whether or not they are free. It is for work that cannot be rejected.
 func (a Account) Charge(bytes int64) {
 	a.pool.applying.Add(bytes)
 	a.pool.charge(bytes)
 }
 
-// Return releases what has been charged.
+// Return releases bytes that Take, Overdraw or Charge has charged.
 func (a Account) Return(bytes int64) {
 	a.Charge(-bytes)
 	a.pool.wakeWaiters()

@@ -6,7 +6,7 @@ import (
 	"troupe/actors"
 )
 
-// checkTimer names the timer of the next check.
+// checkTimer is the name of the timer that sends the next check message.
 const checkTimer = "check"
 
 // actor connects the core to the clock, the sockets and the waiting handlers.
@@ -67,7 +67,7 @@ func (a actor) evict(self actors.Self[message], e eviction) {
 	g.log.Warn().Stringer("remote", client.RemoteAddr()).Int64("bytes", e.session.Unsent()).Stringer("stalled", e.stalled).
 		Msg("client does not read its answers while memory is short, closing its connection")
 	self.Go(actors.Job[message]{Name: "evict", Run: func(context.Context) message {
-		_ = client.Close() // it sends to this actor, and may wait for space in the mailbox
+		_ = client.Close() // in a job, because Close sends to this actor and may block on its full mailbox
 		return released{}
 	}})
 }

@@ -11,10 +11,12 @@ import (
 	"troupe/gateway/conn"
 )
 
-// waitMax is how long a read waits while the queue does not move. Evictions take less.
+// waitMax is how long a read waits for memory while no waiter is served. It is longer than the eviction of stalled
+// clients takes.
 const waitMax = 30 * time.Second
 
-// growthWaitMax is how long a read that is larger than the pool waits for new measurements to find more capacity.
+// growthWaitMax is how long a read that is larger than the whole pool waits, in case a new measurement of the memory
+// raises the capacity.
 const growthWaitMax = 3 * time.Second
 
 // message is an input of the core.
@@ -22,16 +24,16 @@ type message interface {
 	apply(c *core, now time.Time)
 }
 
-// reply receives the one answer to a message. Its capacity is 1.
+// reply is a channel of capacity 1 that receives the single response to a message.
 type reply chan error
 
 // effects are the outputs of one step.
 type effects struct {
 	responses []response
 	evictions []eviction
-	// needsCheck asks for a check within checkInterval.
+	// needsCheck asks the actor to deliver a check message within checkInterval.
 	needsCheck bool
-	// remeasure asks for a new measurement of the memory, which may let waiters go on.
+	// remeasure asks the actor to measure the memory again, which may free capacity for waiters.
 	remeasure bool
 }
 
@@ -43,16 +45,17 @@ type response struct {
 // core is the state of the gateway actor.
 type core struct {
 	pool *pool
-	// sessions has each session's output at the last check that saw it read.
+	// sessions maps each open session to its connection's Output at the last check that found the client reading.
 	sessions map[*Session]conn.Output
-	// queues has each session's waiters. An empty queue stays until the next check, as evidence of a shortage.
+	// queues holds the waiters of each session. An empty queue stays in the map until the next check, so that the check
+	// sees that memory has been short.
 	queues   map[*Session]*list.List
 	arrivals uint64
 	granted  time.Time // when a waiter was last served
 
 	limits        *Limits
-	downloads     []*Download // those that have a slot
-	nextDownloads []*Download // those that wait, in order of arrival
+	downloads     []*Download // the downloads that have a slot
+	nextDownloads []*Download // the downloads that wait for a slot, in order of arrival
 	drains        []drain
 	out           effects
 }
@@ -62,7 +65,8 @@ func newCore(p *pool, limits *Limits) *core {
 		queues: make(map[*Session]*list.List)}
 }
 
-// step handles messages, then serves everybody who can be served.
+// step applies a batch of messages, then serves every waiter, download and drain that can be served, and returns the
+// effects.
 func (c *core) step(now time.Time, batch ...message) effects {
 	c.out = effects{}
 	for _, m := range batch {
@@ -88,7 +92,8 @@ func (c *core) addResponse(to reply, err error) {
 	c.out.responses = append(c.out.responses, response{to, err})
 }
 
-// grant serves the head of each queue if it fits, first those whose sessions hold least. It reports whether any did.
+// grant tries to reserve memory for the first waiter in each session's queue, starting with the sessions that hold the
+// fewest response bytes. It reports whether it has served any waiter.
 func (c *core) grant(now time.Time) (served bool) {
 	var heads []*waiter
 	for s, queue := range c.queues {
@@ -115,13 +120,14 @@ func (c *core) grant(now time.Time) (served bool) {
 	return served
 }
 
-// waiter asks for memory for a response.
+// waiter is the message with which a handler asks for memory for a response. It stays queued until it is served or
+// rejected.
 type waiter struct {
 	reply       reply
 	reservation *Reservation
 	bytes       int64
 
-	// The core sets these.
+	// The core sets the following fields.
 	element      *list.Element // nil unless queued
 	arrival      uint64
 	since        time.Time
@@ -139,7 +145,8 @@ func (w *waiter) apply(c *core, now time.Time) {
 	c.pool.queued.Add(1)
 }
 
-// enqueue lets a waiter pass those that are much larger, so that a connection's events do not wait for its huge list.
+// enqueue adds w to a session's queue, ahead of any waiters at the end that need more than twice as much memory. A
+// connection's watch events then do not wait behind a huge Range response on the same connection.
 func enqueue(queue *list.List, w *waiter) *list.Element {
 	for e := queue.Back(); e != nil; e = e.Prev() {
 		if e.Value.(*waiter).bytes <= 2*w.bytes {
@@ -156,7 +163,7 @@ func (c *core) dequeue(w *waiter, err error) {
 	c.addResponse(w.reply, err)
 }
 
-// expire refuses the reads that have waited too long, and forgets empty queues.
+// expire rejects the reads that have waited too long for memory, and removes empty queues.
 func (c *core) expire(now time.Time) {
 	for s, queue := range c.queues {
 		for e := queue.Front(); e != nil; {
@@ -179,7 +186,7 @@ func (c *core) expire(now time.Time) {
 	}
 }
 
-// cancelled withdraws a waiter, unless it has been answered.
+// cancelled is the message that removes a waiter from its queue, unless the waiter has already got its response.
 type cancelled struct{ waiter *waiter }
 
 func (m cancelled) apply(c *core, _ time.Time) {
@@ -188,7 +195,8 @@ func (m cancelled) apply(c *core, _ time.Time) {
 	}
 }
 
-// released is the tick: a counter has gone down, or memory is tight.
+// released is the actor's tick message, which only makes the core run a step. It is sent when a counter has gone down,
+// or when memory is tight.
 type released struct{}
 
 func (released) apply(*core, time.Time) {}
@@ -197,12 +205,12 @@ type opened struct{ session *Session }
 
 func (m opened) apply(c *core, _ time.Time) { c.sessions[m.session] = conn.Output{} }
 
-// closed ends a session. Its waiters are cancelled by their calls.
+// closed is the message that removes a session. The session's waiters stay queued until their own calls cancel them.
 type closed struct{ session *Session }
 
 func (m closed) apply(c *core, _ time.Time) { delete(c.sessions, m.session) }
 
-// drain asks for an answer when a counter is zero.
+// drain is the message that asks for a reply as soon as count is zero.
 type drain struct {
 	reply reply
 	count *atomic.Int64

@@ -1,20 +1,24 @@
-// Package admission decides what clients may hold in the gateway.
+// Package admission limits how much memory, and how many connections, clients may hold in the gateway.
 //
 // # The pool
 //
-// Connections, calls, requests and responses are all charged to one pool, whose capacity Memory measures (pool.go). One
-// rule decides who gets more: the more a connection holds, the more it must leave free. Beside the pool is a small
-// reserve for connections that hold very little. What fits neither is refused, except for a response, which waits.
-// Before that, stalled uploads are ended (upload.go) and the memory is measured again.
+// Connections, calls, requests and responses are all charged to one memory pool, whose capacity comes from Memory
+// (pool.go). One rule decides which connection gets more: the more a connection already holds, the more of the pool it
+// must leave free. In addition to the pool, there is a small reserve for connections that hold very little.
+//
+// If something fits into neither, the package first ends stalled uploads (upload.go) and measures the memory again. If
+// it still does not fit, a response waits, and anything else is rejected.
 //
 // # The actor
 //
-// While nobody is queued, handlers charge and release on shared counters and the actor sleeps. A response that does not
-// fit is queued by the actor, which serves the Session (one connection) that holds least first. While memory is short,
-// the actor also evicts clients that do not read (evict.go).
+// While no response is waiting, handlers charge and release memory on shared counters, and the actor sleeps. A response
+// that does not fit is queued by the actor, which first serves the Session (one connection) that holds least. While
+// memory is short, the actor also evicts clients that do not read their responses (evict.go).
 //
-// The actor publishes the length of the queue before it reads the counters, and a handler releases a reservation before
-// it reads that length and ticks the actor, so no wake-up is lost. What calls and connections free is noticed at the
-// next look at the memory, or the next check. Ticks take no space in the mailbox; all other senders wait for space. The
-// decisions are made by core, which has no clock, goroutine or socket.
+// No wake-up of the actor is lost. The actor publishes the length of the queue before it reads the counters. A handler
+// releases its reservation before it reads that length and ticks the actor. Memory that calls and connections free does
+// not tick the actor, and is noticed at the next sample of the capacity or at the next periodic check.
+//
+// Ticks take no space in the mailbox, and all other senders wait for space. All decisions are made by core, which has
+// no clock, goroutine or socket.
 package admission

@@ -7,25 +7,31 @@ import (
 	"time"
 )
 
-// downloadStallMax is how long a download may make no progress before it loses its slot to one that waits.
-// On a slow link, progress shows only when a third of the send queue has left, which may be a megabyte.
+// downloadStallMax is how long a snapshot download may make no progress before it loses its slot to a waiting download.
+// It is long because, on a slow link, progress becomes visible only when a third of the kernel's send queue has been
+// sent, which may be a megabyte.
 const downloadStallMax = 30 * time.Second
 
-// Download is the slot of one snapshot download. There are few, so stalled clients could otherwise prevent all backups.
+// Download is one of the few slots for snapshot downloads. A stalled download loses its slot to a waiting one, because
+// stalled clients could otherwise prevent all backups.
 type Download struct {
 	gateway *Gateway
 	reply   reply
 	remote  string
 	evict   func()
-	// moved is nil while the server copies the database, which is not the client's fault.
+	// moved is the time of the last progress. It is nil while the server is still copying the database, so that this delay
+	// does not count against the client.
 	moved atomic.Pointer[time.Time]
 
-	// Only the actor uses this. The slot is taken until Close, so there are never more copies than slots.
+	// evicted is true once the download has been told to end. Only the actor uses it. An evicted download keeps its slot
+	// until Close, so that there are never more copies of the database than slots.
 	evicted bool
 }
 
-// Download waits for a slot, which a download that has stalled must give up. evict must end the call without waiting.
-// It fails with the context's cause or actors.ErrStopped; otherwise the caller calls Close.
+// Download waits for a free download slot. If the new download later stalls while another one waits, evict is called,
+// and must end the call without blocking.
+//
+// Download fails with the context's cause or with actors.ErrStopped. On success, the caller must call Close.
 func (g *Gateway) Download(ctx context.Context, remote string, evict func()) (*Download, error) {
 	d := &Download{gateway: g, reply: make(reply, 1), remote: remote, evict: evict}
 	g.DownloadsWaiting.Add(1)
@@ -33,7 +39,7 @@ func (g *Gateway) Download(ctx context.Context, remote string, evict func()) (*D
 	return d, g.ask(ctx, d, d.reply, downloadCancelled{d})
 }
 
-// Progress records that the client has read something, or can begin to.
+// Progress records that the client has read more data, or that the snapshot has become ready to be read.
 func (d *Download) Progress() { d.moved.Store(new(d.gateway.clock.Now())) }
 
 // Close frees the slot.
@@ -41,7 +47,8 @@ func (d *Download) Close() { d.gateway.send(downloadClosed{d}) }
 
 func (d *Download) apply(c *core, _ time.Time) { c.nextDownloads = append(c.nextDownloads, d) }
 
-// startDownloads hands out the free slots. For each download that waits, it ends the one that has stalled longest.
+// startDownloads gives the free slots to waiting downloads. For each download that still waits, it evicts the running
+// download that has stalled longest, provided that one has stalled for downloadStallMax.
 func (c *core) startDownloads(now time.Time) {
 	for len(c.nextDownloads) > 0 && int64(len(c.downloads)) < c.limits.Downloads {
 		d := c.nextDownloads[0]
@@ -66,7 +73,7 @@ func (c *core) startDownloads(now time.Time) {
 	}
 }
 
-// downloadCancelled withdraws a download that still waits for its slot.
+// downloadCancelled is the message that removes a download which is still waiting for a slot.
 type downloadCancelled struct{ download *Download }
 
 func (m downloadCancelled) apply(c *core, _ time.Time) {

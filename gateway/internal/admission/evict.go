@@ -9,26 +9,28 @@ import (
 )
 
 const (
-	// checkInterval is how often clients are checked while memory is tight.
+	// checkInterval is how often the actor looks for clients that do not read, while memory is tight.
 	checkInterval = time.Second
 	// stallMax is how long a response may stay unread while memory is short.
 	stallMax = 15 * time.Second
-	// readStep is how much a socket must deliver to count as reading. Responses alone do not show a slow reader: the
-	// send queue may hold many, and gRPC spreads its writes over all streams.
+	// readStep is how many bytes a socket must deliver for its client to count as reading. The completion of responses
+	// alone would not reveal a slow reader: the kernel's send queue may hold many responses, and gRPC spreads its writes
+	// over all streams.
 	readStep = 64 << 10
-	// backlogMin is the send queue from which the network is the bottleneck: one HTTP/2 frame.
+	// backlogMin is the length of the kernel's send queue from which the network counts as the bottleneck. It is one
+	// HTTP/2 frame.
 	backlogMin = 16 << 10
 )
 
-// eviction closes a session's connection, or ends a download.
+// eviction is the effect that closes a session's connection, or ends a download.
 type eviction struct {
 	session  *Session
 	download *Download
 	stalled  time.Duration
-	unread   int64 // bytes of the session
+	unread   int64 // the bytes of the session's stalled responses
 }
 
-// check is the timer's message. It has the output of each session with unsent responses.
+// check is the message of the periodic timer. It holds the current Output of each session that has unsent responses.
 type check map[*Session]conn.Output
 
 func (m check) apply(c *core, now time.Time) {
@@ -57,8 +59,9 @@ func (m check) apply(c *core, now time.Time) {
 	c.expire(now)
 }
 
-// evict is the rule for a shortage: the stalled connections are closed, the largest first, until what they hold is too
-// little to keep any response waiting. So a flood of calls does not cost a client its connection for one unread event.
+// evict handles a memory shortage by closing connections whose clients have stopped reading, starting with the one that
+// has the most unread bytes. It stops once the remaining unread bytes are too few to keep any response waiting. So when
+// a flood of calls causes the shortage, a client does not lose its connection over one unread event.
 func (c *core) evict(stalled []eviction) {
 	slices.SortFunc(stalled, func(a, b eviction) int { return cmp.Compare(b.unread, a.unread) })
 	var unread int64
@@ -67,7 +70,8 @@ func (c *core) evict(stalled []eviction) {
 	}
 	harmless := c.pool.forMessages() / headroomDivisor
 	for _, e := range stalled {
-		if min(unread, c.pool.responseBytes()) <= harmless { // the second counts a shared event once
+		// unread counts an event once for each of its watchers, whereas responseBytes counts a shared event only once.
+		if min(unread, c.pool.responseBytes()) <= harmless {
 			return
 		}
 		unread -= e.unread
@@ -76,7 +80,8 @@ func (c *core) evict(stalled []eviction) {
 	}
 }
 
-// noteProgress records progress for every unsent response: on a saturated connection, each may just await its turn.
+// noteProgress records progress for every unsent response of the session. On a saturated connection, a response that
+// has not moved may just be waiting for its turn.
 func (s *Session) noteProgress() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -85,7 +90,8 @@ func (s *Session) noteProgress() {
 	}
 }
 
-// unread returns the size of the session's responses that have not moved for stallMax, and the longest such time.
+// unread returns the total size of the session's responses that have made no progress for stallMax, and the longest
+// time that one of them has stalled.
 func (s *Session) unread(now time.Time) (bytes int64, longest time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

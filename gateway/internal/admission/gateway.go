@@ -15,22 +15,24 @@ import (
 )
 
 var (
-	// ErrTooManyCalls refuses a call for which there is no memory or no file descriptor.
+	// ErrTooManyCalls is the error for a call that is rejected because no memory or no file descriptor is free.
 	ErrTooManyCalls = errors.New("gateway: too many calls in flight")
-	// ErrTooManyAnswers refuses a read that cannot wait for memory any longer.
+	// ErrTooManyAnswers is the error for a read that has waited too long for memory for its response.
 	ErrTooManyAnswers = errors.New("gateway: too many large answers in flight")
-	// ErrExceedsMemory refuses a request or a response that would not fit even if no other client held anything.
+	// ErrExceedsMemory is the error for a request or a response that would not fit even if no other client held any
+	// memory.
 	ErrExceedsMemory = errors.New("gateway: the message is larger than the memory for clients")
 )
 
-// mailbox bounds the actor's mailbox and one turn. Senders wait when it is full.
+// mailbox limits both the actor's mailbox and the batch of messages that it handles at once. Senders block while the
+// mailbox is full.
 var mailbox = actors.Bound{Messages: 16 << 10, Bytes: 1 << 20}
 
 // Config configures a Gateway.
 type Config struct {
-	// System runs the actor. If it is nil or already has a gateway, a private system is used.
+	// System runs the actor. If System is nil, or already has an actor named gateway, Start creates a private system.
 	System *actors.System
-	// Memory gives the pool its capacity. Without it, the capacity is Bytes.
+	// Memory provides the pool's capacity. If Memory is nil, the capacity is fixed at Bytes.
 	Memory Memory
 	Bytes  int64
 	// Descriptors is the process's limit of open files, or 0 if that is not known.
@@ -40,15 +42,16 @@ type Config struct {
 	Log         zerolog.Logger
 }
 
-// Gateway is the handle of the gateway actor. Any goroutine but an actor's may use it.
+// Gateway is the handle of the gateway actor. Any goroutine may use it, except the goroutine of an actor, because its
+// methods may block.
 type Gateway struct {
 	// Limits may be changed before the first client connects.
 	Limits Limits
-	// Work counts the calls that a drain lets finish, and Pages the running HTTP handlers.
+	// Work counts the running calls that Drain waits for. Pages counts the running HTTP handlers.
 	Work, Pages Activity
 	// DownloadsWaiting counts the calls of Download that have not returned.
 	DownloadsWaiting atomic.Int64
-	// Gates make clients take turns.
+	// Gates are the fair queues in which clients take turns while the member is busy.
 	Gates *fair.Gates
 
 	pool        pool
@@ -109,10 +112,12 @@ func (g *Gateway) spawn(system *actors.System) (err error) {
 	return err
 }
 
-// send delivers a message that must not be lost. After Stop there is no state left for it to change.
+// send delivers a message that must not be lost, and blocks while the mailbox is full. It ignores the error after Stop,
+// because the actor then has no state that the message could change.
 func (g *Gateway) send(m message) { _ = g.ref.Offer(context.Background(), actors.Normal, m) }
 
-// ask sends m and waits for the answer. If ctx ends, it sends cancel and still waits, because m may have been granted.
+// ask sends m to the actor and waits for the response. If ctx ends first, ask sends cancel and keeps waiting, because
+// the actor may already have granted m.
 func (g *Gateway) ask(ctx context.Context, m message, response reply, cancel message) error {
 	g.send(m)
 	for done := ctx.Done(); ; done = nil {
@@ -130,7 +135,8 @@ func (g *Gateway) ask(ctx context.Context, m message, response reply, cancel mes
 	}
 }
 
-// findSpace reports whether something fits. If not at first, it ends the stalled uploads and measures again.
+// findSpace reports whether fits returns true. If the first attempt fails, it ends the stalled uploads, measures the
+// memory again, and calls fits a second time.
 func (g *Gateway) findSpace(fits func() bool) bool {
 	if fits() {
 		return true
@@ -145,21 +151,23 @@ func (g *Gateway) remeasure() {
 	g.pool.sampleCapacity()
 }
 
-// AwaitCollection comes before memory is allocated for a client. It waits while garbage endangers the process.
+// AwaitCollection must be called before memory is allocated for a client. It waits for a garbage collection if
+// uncollected garbage could make the process exceed its memory limit.
 func (g *Gateway) AwaitCollection() { g.pool.memory.AwaitCollection() }
 
-// Short reports whether responses wait for memory.
+// Short reports whether any response is waiting for memory.
 func (g *Gateway) Short() bool { return g.pool.queued.Load() > 0 }
 
-// Drain waits until Work has ended and its responses are written, or fails with the context's cause. The caller must
-// already refuse new work. Watch events are not waited for.
+// Drain waits until all calls counted in Work have ended and their responses have been written. It does not wait for
+// watch events. If ctx ends first, it returns the context's cause. The caller must already be rejecting new calls.
 func (g *Gateway) Drain(ctx context.Context) error {
 	return cmp.Or(g.awaitZero(ctx, &g.Work.count), g.awaitZero(ctx, &g.pool.byKind[Response]))
 }
 
-// Stop waits until Pages have ended, and stops the actor. The caller has closed all connections.
+// Stop waits for the running HTTP handlers, and then stops the gates and the actor. The caller must have closed all
+// connections.
 func (g *Gateway) Stop() {
-	_ = g.awaitZero(context.Background(), &g.Pages.count) // all fail only when the context ends
+	_ = g.awaitZero(context.Background(), &g.Pages.count) // these three calls fail only if their context ends
 	_ = g.Gates.Stop(context.Background())
 	_ = g.ref.Stop(context.Background())
 }
@@ -178,8 +186,8 @@ func (g *Gateway) awaitZero(ctx context.Context, count *atomic.Int64) error {
 	return nil
 }
 
-// Activity counts running handlers. A handler enters before it checks whether the server is stopping, so none can
-// begin its work after a drain has seen zero.
+// Activity counts running handlers. A handler must call Enter before it checks whether the server is stopping. Then no
+// handler can begin its work after a drain has seen a count of zero.
 type Activity struct {
 	pool  *pool
 	count atomic.Int64

@@ -8,8 +8,9 @@ import (
 	"troupe/storeactor"
 )
 
-// What an open call or connection takes of heap and stacks, as BenchmarkMemoryPerClient in integration/server/daemon
-// measures it. Where the real cost differs, as under TLS, the next measurement of the memory corrects the capacity.
+// These constants are the heap and stack memory of one open call, stream or connection, as measured by
+// BenchmarkMemoryPerClient in integration/server/daemon. If the real cost differs, for example with TLS, the next
+// measurement of the memory corrects the pool's capacity.
 const (
 	callBytes       = 12 << 10
 	streamBytes     = 27 << 10
@@ -18,41 +19,44 @@ const (
 )
 
 const (
-	// keepHeadroom is what a new connection must leave free: as much as one that holds four calls.
+	// keepHeadroom is how much memory must be free for a new connection to be kept. It equals the headroom of a connection
+	// that has four open calls.
 	keepHeadroom = 4 * callBytes * headroomFactor
-	// descriptorsReserved are left to files and peers, besides the reserves of portsExpected ports. Of 1,024
-	// descriptors, clients so get 874, as in etcd.
+	// descriptorsReserved is the number of file descriptors left for files and peers. In addition, portsExpected ports
+	// each have a reserve. With a limit of 1,024 descriptors, clients get 874, as in etcd.
 	descriptorsReserved = 86
 	portsExpected       = 4
 	// callKinds is the number of Limit fields in Limits.
 	callKinds = 8
 
-	// halfOpenKind names connections whose protocol is not known yet.
+	// halfOpenKind is the label, in logs and metrics, for connections whose protocol is not known yet.
 	halfOpenKind = "half_open_connection"
-	// queuedKind names the bytes of the requests that are arriving.
+	// queuedKind is the label for the bytes of requests that are still arriving.
 	queuedKind = "queued_bytes"
-	// clientKind names the use of the pool.
+	// clientKind is the label for all bytes that are charged to the pool.
 	clientKind = "client_bytes"
 )
 
-// Limits says what clients may hold, and counts it by kind.
+// Limits holds the limits on connections and downloads, and counts calls and connections by kind.
 type Limits struct {
-	// Connections is how many the descriptors allow, and PortReserve how many more each port may have.
+	// Connections is the number of connections that the limit on file descriptors allows. PortReserve is how many more
+	// each port may have.
 	Connections, PortReserve int64
-	// Downloads bounds the snapshots being sent, because each needs a copy of the database on disk.
+	// Downloads limits the number of snapshots that are sent at once, because each needs a copy of the database on disk.
 	Downloads int64
 
-	Requests  Limit // KV calls, and whatever has no other kind
-	Logins    Limit // which wait for bcrypt, and must not shut out the clients that have a token
+	Requests  Limit // KV calls, and all calls that have no other kind
+	Logins    Limit // Authenticate calls, which wait for bcrypt and must not block logged-in clients
 	Operators Limit // Maintenance, Cluster and Auth calls
 	Leases    Limit // Lease calls and streams
-	LockWaits Limit // Lock and Campaign calls, which must not shut out the calls that end their wait
+	LockWaits Limit // Lock and Campaign calls, which must not block the calls that end their wait
 	Streams   Limit // watches and other long streams
-	Snapshots Limit // taken with Gateway.Download
+	Snapshots Limit // snapshot downloads, counted by Gateway.Download
 	HTTP2     Limit // HTTP/2 requests other than gRPC, beyond the first of each connection
 	calls     [callKinds]*Limit
 
-	// The connections: gRPC, the JSON gateway, other HTTP on client ports, the metrics ports and the debug ports.
+	// These count connections: for gRPC, for the JSON gateway, for other HTTP on the client ports, on the metrics ports,
+	// and on the debug ports.
 	GRPC, JSON, HTTP, Metrics, Debug conn.Kind
 }
 
@@ -87,9 +91,9 @@ func (g *Gateway) setLimits(descriptors int64) {
 	}
 }
 
-// Limit counts the calls of one kind against the pool.
+// Limit counts the open calls of one kind, each of which is charged to the pool at a fixed cost.
 type Limit struct {
-	// Name is the kind in logs and metrics.
+	// Name is the label of this kind of call in logs and metrics.
 	Name    string
 	gateway *Gateway
 	index   int
@@ -104,7 +108,7 @@ func (l *Limit) Reject() { l.gateway.reject(l.Name, l.Bound()) }
 // Open returns the number of calls.
 func (l *Limit) Open() int64 { return l.open.Load() }
 
-// Bound returns how many calls would fit if there were nothing else.
+// Bound returns how many calls of this kind would fit if the pool held nothing else.
 func (l *Limit) Bound() int64 {
 	limits := &l.gateway.Limits
 	if l == &limits.Snapshots {
@@ -113,8 +117,9 @@ func (l *Limit) Bound() int64 {
 	return l.gateway.pool.capacity.Load() / l.cost
 }
 
-// MayKeep implements conn.Budget. Only the first few calls of the kept connections go before a new one, so that a flood
-// of connections does not stop those that are there.
+// MayKeep implements conn.Budget. A new connection must leave keepHeadroom free. So the first few calls of each
+// existing connection take precedence over new connections, and a flood of connections cannot stop the clients that are
+// already connected.
 func (g *Gateway) MayKeep(kept int64, again bool) bool {
 	return kept < g.Limits.Connections && (again || g.affordsConnection())
 }
@@ -123,7 +128,8 @@ func (g *Gateway) affordsConnection() bool {
 	return g.pool.free() >= min(keepHeadroom, g.pool.capacity.Load()/headroomDivisor)
 }
 
-// EvictableMax implements conn.Budget. Connections that do no work get half of the memory that the others leave.
+// EvictableMax implements conn.Budget. Evictable connections may use half of the memory that kept connections and their
+// calls leave free.
 func (g *Gateway) EvictableMax(kept int64) (all, reserve int64) {
 	evictable := g.connections.Load() - kept
 	return min(g.Limits.Connections-kept, (evictable+g.pool.free()/connectionBytes)/2), g.Limits.PortReserve

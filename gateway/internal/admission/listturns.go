@@ -5,24 +5,27 @@ import (
 	"time"
 )
 
-// A connection's large lists take turns, from being read until they have been written.
+// These constants make the large Range responses ("lists") of one connection take turns. At most listTurns lists are in
+// progress at once, each from being read until it has been written.
 //
-// They share one socket, and gRPC spreads its writes over all streams. Fifty lists that advance together would all end
-// when the last does, and be in memory at once. With three at a time the socket is as busy, but the median list ends in
-// half the time.
+// The lists share one socket, and gRPC spreads its writes over all streams. Fifty lists that advance together would all
+// be in memory at once, and would all finish at the very end. With three at a time, the socket is just as busy, but the
+// median list finishes in half the time.
 //
-// A client may leave one list unread while it waits for another, and a proxy's clients know nothing of each other. So
-// turns only count while they move. If none has begun for listTurnMax, all lists that wait go on.
+// Strict turns could block forever: a client may leave one list unread while it waits for another, and the clients
+// behind a proxy are independent of each other. So if no list has begun its turn for listTurnMax, all waiting lists
+// proceed.
 const (
 	listTurns   = 3
 	listTurnMax = time.Second
 )
 
-// listRound is the turns of one connection, until none has begun for listTurnMax.
+// listRound hands out the turns for the large Range responses of one connection. A round ends when no turn has begun
+// for listTurnMax.
 type listRound struct {
-	// free has a value for each turn that no list holds.
+	// free holds one value for each turn that is not taken.
 	free chan struct{}
-	// over is closed by timer.
+	// over is closed when timer fires, which ends the round.
 	over  <-chan struct{}
 	timer *time.Timer
 }
@@ -50,8 +53,9 @@ func (s *Session) currentListRound() *listRound {
 	return s.lists
 }
 
-// AwaitListTurn waits until the connection has few other large lists under way. The caller has reserved what it has
-// read so far. The turn ends when that reservation is released. It fails with the context's cause.
+// AwaitListTurn waits until fewer than listTurns other large Range responses are in progress on the connection, or
+// until none has begun for listTurnMax. The caller must have reserved memory for what it has read so far. The turn ends
+// when that reservation is released. If ctx ends first, AwaitListTurn returns the context's cause.
 func (r *Reserver) AwaitListTurn(ctx context.Context) error {
 	next := r.reservation()
 	round := r.session.currentListRound()

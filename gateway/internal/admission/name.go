@@ -7,11 +7,12 @@ import (
 	"troupe/gateway/internal/fair"
 )
 
-// localClient is the client of calls without a connection, or on a Unix socket.
+// localClient is the client name for calls that have no connection, or that arrive on a Unix socket.
 const localClient = "local"
 
-// ClientName returns the client that a call of this connection counts for: its user, which may be empty, else the
-// common name of its verified certificate, else its IP address.
+// ClientName returns the name of the client that a call on this connection is attributed to. That is user, if user is
+// not empty. Otherwise it is the common name of the connection's verified certificate, or failing that the connection's
+// IP address.
 func (s *Session) ClientName(user string) string {
 	if user != "" {
 		return user
@@ -24,7 +25,7 @@ func (s *Session) ClientName(user string) string {
 	return name
 }
 
-// Caller returns whom the gates charge for a call of this connection.
+// Caller returns the fair.Caller that the gates charge for a call by user on this connection.
 func (s *Session) Caller(user string) fair.Caller {
 	return fair.Caller{Client: s.ClientName(user), Connection: &s.fair}
 }

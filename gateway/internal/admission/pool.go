@@ -7,27 +7,31 @@ import (
 	"sync/atomic"
 )
 
-// Memory is the memory of the process. The pool takes its capacity from it.
+// Memory measures the memory of the process. The pool takes its capacity from it.
 type Memory interface {
-	// Capacity returns how many bytes clients may hold in all. They hold so many now, of which allocated exist already
-	// and the rest is about to. It takes back what caches have borrowed of that, and does not wait.
+	// Capacity returns how many bytes all clients together may hold. held is what they hold now. allocated is the part of
+	// held that is already allocated, and the rest is about to be. If caches have borrowed memory that clients now need,
+	// Capacity takes it back. It does not block.
 	Capacity(held, allocated int64) int64
-	// Remeasure is called before a client waits or is refused. It may wait for a garbage collection.
+	// Remeasure measures the memory again. It is called before a client has to wait or is rejected, and may wait for a
+	// garbage collection.
 	Remeasure()
-	// AwaitCollection is called before a client's memory is allocated. It waits while garbage endangers the process.
+	// AwaitCollection is called before memory is allocated for a client. It waits for a garbage collection if uncollected
+	// garbage could make the process exceed its memory limit.
 	AwaitCollection()
-	// CapacityMax returns the most that Capacity can return under the present limit. If that falls, the pool forgets the
-	// capacity that it had before.
+	// CapacityMax returns the most that Capacity can return under the current memory limit. If the limit falls, the pool
+	// lowers its record of the highest capacity to this value.
 	CapacityMax() int64
-	// State returns how much the member holds beyond the pool, mostly keys, leases and watches, and the size from which
-	// that must not grow. No call holds those, so waiting does not free them. It is called for each write, and does not
-	// wait.
+	// State returns how many bytes the member holds outside the pool, mostly for keys, leases and watches, and the bound
+	// at which that memory must stop growing. No call holds this memory, so waiting does not free it. State is called for
+	// each write, and does not block.
 	State() (bytes, bound int64)
-	// Unused returns what the member leaves of its limit. Unlike the capacity, it has no lower bound.
+	// Unused returns how much of the memory limit the member itself leaves unused. Unlike Capacity, the result has no
+	// lower bound.
 	Unused() int64
 }
 
-// fixedMemory is a Memory of so many bytes, whatever the process holds.
+// fixedMemory is a Memory with a constant capacity in bytes, regardless of what the process holds.
 type fixedMemory int64
 
 func (m fixedMemory) Capacity(int64, int64) int64 { return int64(m) }
@@ -37,10 +41,10 @@ func (fixedMemory) Unused() int64                 { return math.MaxInt64 }
 func (fixedMemory) Remeasure()                    {}
 func (fixedMemory) AwaitCollection()              {}
 
-// Kind says what reserved memory is used for.
+// Kind is the purpose for which memory is reserved.
 type Kind uint8
 
-// The kinds before Response are requests.
+// The kinds of reserved memory. All kinds before Response are kinds of requests.
 const (
 	Request  Kind = iota // a unary request
 	Control              // a Lease request, or a message on a stream
@@ -56,25 +60,27 @@ const (
 var kindNames = [Response]string{"request_bytes", "control_bytes", "txn_bytes", "json_bytes"}
 
 const (
-	// headroomFactor is how many times its holdings a connection must leave free, up to the part of the whole that
-	// headroomDivisor gives; see headroom.
+	// A connection must leave headroomFactor times its own holdings free, up to about 1/headroomDivisor of the pool. See
+	// headroom for the exact rule.
 	headroomFactor  = 128
 	headroomDivisor = 8
-	// allowanceBytes is the most that a connection may hold of one kind, and still use the reserve.
+	// allowanceBytes is the most memory of one kind that a connection may hold and still use the reserve.
 	allowanceBytes = 128 << 10
-	// reserveDivisor gives the size of the reserve, as a part of the highest capacity so far.
+	// reserveDivisor sets the size of the reserve: the highest capacity so far, divided by reserveDivisor.
 	reserveDivisor = 24
-	// The capacity is asked for again when a part of it has been charged or released: at most sampleBytesMax.
+	// The pool samples its capacity again whenever about 1/sampleDivisor of the capacity, but at most sampleBytesMax, has
+	// been charged or released.
 	sampleDivisor  = 128
 	sampleBytesMax = 8 << 20
 )
 
-// rank is how many sixteenths of the reserve something may fill. A response can wait, and lease renewals must not fail.
-// Their streams last, so a flood of them must leave something to operators.
+// rank is the priority with which a call or a response may use the pool's reserve, expressed as how many sixteenths of
+// the reserve it may fill. Responses rank low, because they can wait. Lease renewals rank high, because they must not
+// fail. But keepalive streams are long-lived, so a flood of them must still leave a part for operators' calls.
 type rank int64
 
 const (
-	lastingRank  rank = 0 // streams and lock waits, which would never give it back
+	lastingRank  rank = 0 // streams and lock waits, which would hold the reserve indefinitely
 	responseRank rank = 5
 	requestRank  rank = 10
 	leaseRank    rank = 15
@@ -87,31 +93,35 @@ type pool struct {
 	// wake ticks the actor.
 	wake func()
 
-	// held is all that is charged, and allocated the part of it that exists already.
+	// held is the total of all charged bytes. allocated is the part of held that is already allocated.
 	held, allocated atomic.Int64
-	// calls is the part of held that connections and calls take, and applying that of the Account.
+	// calls is the part of held that is charged for connections and open calls. applying is the part that is charged
+	// through an Account.
 	calls, applying atomic.Int64
-	// moved adds up all changes. Memory is asked for the capacity whenever a bit from sampleShift upwards changes.
+	// moved is the sum of the absolute sizes of all changes. The pool samples its capacity whenever moved crosses a
+	// multiple of 1<<sampleShift.
 	moved       atomic.Int64
 	sampleShift atomic.Int64
 	looking     sync.Mutex
-	// capacity is the last answer, and highest the greatest so far that the present limit allows.
+	// capacity is the latest result of Memory.Capacity. highest is the greatest result so far, capped at what the current
+	// memory limit allows.
 	capacity, highest atomic.Int64
 
-	// reserved is the part of held that only the reserve has admitted.
+	// reserved is the part of held that did not fit into the pool, and was admitted through the reserve.
 	reserved atomic.Int64
 
 	shared    sharedParts
 	byKind    [kinds]atomic.Int64
-	highWater atomic.Int64 // of responseBytes
-	// highWaterBound is the capacity under which a response last raised highWater. What cannot be refused leaves it.
+	highWater atomic.Int64 // the peak of responseBytes
+	// highWaterBound is the capacity at the time when an admitted response last raised highWater. A charge that cannot be
+	// rejected may raise highWater, but does not change highWaterBound.
 	highWaterBound atomic.Int64
-	arriving       atomic.Int64 // what has arrived of the uploads
-	// refused says that something was refused since the last check.
+	arriving       atomic.Int64 // the bytes received so far of unfinished uploads
+	// refused is true if something has been rejected since the last check.
 	refused atomic.Bool
-	// Only the actor writes these.
+	// Only the actor writes the following fields.
 	queued   atomic.Int64
-	owed     atomic.Int64 // the size of the response that is next; see headroomBehind
+	owed     atomic.Int64 // the size of the waiting response that is next in line; see headroomBehind
 	draining atomic.Bool
 }
 
@@ -121,7 +131,7 @@ func (p *pool) init(memory Memory) {
 	p.highWaterBound.Store(p.capacity.Load())
 }
 
-// setCapacity also sets what derives from the capacity.
+// setCapacity stores a new capacity, and updates highest and sampleShift, which derive from it.
 func (p *pool) setCapacity(capacity int64) {
 	highest := max(min(p.highest.Load(), p.memory.CapacityMax()), capacity)
 	p.capacity.Store(capacity)
@@ -129,32 +139,39 @@ func (p *pool) setCapacity(capacity int64) {
 	p.sampleShift.Store(int64(bits.Len64(uint64(min(highest/sampleDivisor, sampleBytesMax)) / 2)))
 }
 
-// free is negative after what cannot be refused, such as the response to a write, or when the capacity has fallen.
+// free returns the capacity that is not charged. The result can be negative after a charge that cannot be rejected,
+// such as the response to a write, or after the capacity has fallen.
 func (p *pool) free() int64 { return p.capacity.Load() - p.held.Load() }
 
-// overdrawn reports whether clients hold so much more than they may that the garbage has no space left.
+// overdrawn reports whether clients exceed the capacity by so much that no memory is left for uncollected garbage.
 func (p *pool) overdrawn() bool { return -p.free() > p.capacity.Load()/headroomDivisor }
 
-// quiet reports whether clients hold too little to distort the measurement. Otherwise the capacity may rise again when
-// they have left.
+// quiet reports whether clients hold too little memory to distort the measurement of the capacity. If the pool is not
+// quiet, the capacity may rise again once the clients have released their memory.
 func (p *pool) quiet() bool {
 	return p.held.Load()-p.applying.Load() <= p.capacity.Load()/headroomDivisor
 }
 
-// headroom is the rule for refusing: it returns what must stay free if a connection holds so many bytes of one kind.
+// headroom is the rule that decides which connection gets memory. It returns how many bytes must stay free if a
+// connection is to hold held bytes of one kind, in a pool of size whole.
 //
-// If memory went to whoever came first, one flood would shut out everybody. So the more a connection holds, the more it
-// must leave free. That rises steeply to an eighth of the whole, and slowly from there. Of 180 MiB, one connection's
-// flood leaves 40 MiB. A put of 1 MiB passes until 23 MiB are left, a fifth watch until 17, and a first call until 1.5,
-// even on the flood's own connection, because it is of another kind.
+// If memory went to whoever asked first, one flooding client would lock out all others. So the more a connection holds,
+// the more it must leave free. The headroom rises steeply up to an eighth of the pool, and slowly from there.
+//
+// For example, in a pool of 180 MiB, a flood from one connection leaves 40 MiB free. A put of 1 MiB is admitted until
+// only 23 MiB are free, a connection's fifth watch until 17 MiB, and a connection's first call until 1.5 MiB. That
+// holds even on the flooding connection, if the call is of another kind than the flood.
 func headroom(held, whole int64) int64 {
 	whole = max(whole, 0)
 	return min(held*headroomFactor, (whole+min(held, whole))/headroomDivisor)
 }
 
-// headroomBehind returns the rule for a response that would pass a waiting one of owed bytes. Unless it is small, it
-// leaves those free too. Otherwise a stream of smaller responses would take all memory as it comes back. A huge one is
-// not owed its full size, because others would then wait while much is free.
+// headroomBehind returns the headroom rule for a response that would overtake a waiting response of owed bytes. Unless
+// its connection holds very little, the overtaking response must leave the owed bytes free too. Otherwise a stream of
+// smaller responses would take all memory as soon as it is released, and the waiting response would starve.
+//
+// For a huge waiting response, only a part of its size is kept free, because other responses would otherwise wait while
+// much memory is unused.
 func headroomBehind(owed int64) headroomRule {
 	if owed == 0 {
 		return headroom
@@ -167,15 +184,16 @@ func headroomBehind(owed int64) headroomRule {
 	}
 }
 
-// affordsCalls reports whether a connection may keep so many bytes of calls, which are charged already.
+// affordsCalls reports whether a connection may keep open calls that cost held bytes. These bytes must already be
+// charged.
 func (p *pool) affordsCalls(held int64) bool { return p.free() >= headroom(held, p.capacity.Load()) }
 
-// forMessages returns the whole of which requests and responses leave headroom. It lacks what connections and calls
-// hold, or a member with many clients could never send a large response.
+// forMessages returns the pool size from which the headroom of requests and responses is calculated. It excludes the
+// memory of connections and open calls. Otherwise a member with many clients could never send a large response.
 func (p *pool) forMessages() int64 { return p.capacity.Load() - p.calls.Load() }
 
-// take charges bytes if at least so many are free, and returns the capacity on which it has decided. The caller then
-// calls record.
+// take charges bytes if at least needed bytes are free. It returns the capacity on which it based that decision. If
+// taken is true, the caller must then call record.
 func (p *pool) take(bytes, needed int64) (capacity int64, taken bool) {
 	for {
 		held, capacity := p.held.Load(), p.capacity.Load()
@@ -193,10 +211,11 @@ func couldFit(bytes, capacity int64) bool { return bytes+headroom(bytes, capacit
 
 func (p *pool) reserveMax() int64 { return p.highest.Load() / reserveDivisor }
 
-// takeReserve counts bytes against the reserve, for a connection that will hold so many of their kind.
+// takeReserve tries to take bytes from the reserve, for a connection that will then hold held bytes of the same kind.
+// It reports whether it succeeded.
 //
-// A measurement includes some garbage, so a flood can make the pool look full for a moment. The reserve does not depend
-// on measurements. It keeps modest clients working meanwhile.
+// A measurement of the memory includes some garbage, so a flood can make the pool look full for a short time. The
+// reserve does not depend on the latest measurement, and keeps clients with small needs working during that time.
 func (p *pool) takeReserve(bytes, held int64, as rank) bool {
 	if held > allowanceBytes || as == lastingRank {
 		return false
@@ -208,20 +227,21 @@ func (p *pool) takeReserve(bytes, held int64, as rank) bool {
 	return false
 }
 
-// chargeCall is charge for a connection or a call.
+// chargeCall is like charge, for the fixed cost of a connection or a call.
 func (p *pool) chargeCall(bytes int64) {
 	p.calls.Add(bytes)
 	p.charge(bytes)
 }
 
-// charge adds bytes that exist, whether or not they fit. Negative bytes release.
+// charge adds bytes that are already allocated to the pool, whether or not they fit. A negative value releases bytes.
 func (p *pool) charge(bytes int64) {
 	p.held.Add(bytes)
 	p.record(bytes, bytes)
 }
 
-// record completes a change of held. It looks at the memory before it returns, so that caches have given back what a
-// large charge needs before that is allocated.
+// record finishes the accounting after p.held has changed by held bytes, and adds allocated to p.allocated. If enough
+// has changed, it samples the capacity before it returns. Caches thereby give back the memory that a large charge
+// needs, before the caller allocates it.
 func (p *pool) record(held, allocated int64) {
 	p.allocated.Add(allocated)
 	change := max(held, -held, allocated, -allocated)
@@ -232,7 +252,7 @@ func (p *pool) record(held, allocated int64) {
 	}
 }
 
-// sampleCapacity renews the capacity.
+// sampleCapacity reads the current capacity from Memory, and wakes the actor if memory is tight.
 func (p *pool) sampleCapacity() {
 	p.looking.Lock()
 	p.setCapacity(p.memory.Capacity(p.held.Load(), p.allocated.Load()))
@@ -242,8 +262,8 @@ func (p *pool) sampleCapacity() {
 	}
 }
 
-// tight reports whether the actor should check which clients read. It begins before the shortage, so that a client that
-// has long stalled can then be evicted at once.
+// tight reports whether the actor should periodically check which clients read their responses. It becomes true before
+// memory runs out, so that a client which has stalled for long can be evicted as soon as a shortage begins.
 func (p *pool) tight() bool {
 	return p.queued.Load() > 0 || p.refused.Load() || p.responseBytes() > max(p.free(), 0)
 }
@@ -261,14 +281,14 @@ func (p *pool) count(kind Kind, change int64) (peak bool) {
 
 func (p *pool) responseBytes() int64 { return p.byKind[Response].Load() + p.byKind[Watch].Load() }
 
-// noteRefusal tells the actor that memory is short.
+// noteRefusal records that something was rejected for lack of memory, and wakes the actor.
 func (p *pool) noteRefusal() {
 	if !p.refused.Swap(true) {
 		p.wake()
 	}
 }
 
-// wakeWaiters follows a release.
+// wakeWaiters wakes the actor if a response or a drain is waiting. Call it after releasing memory.
 func (p *pool) wakeWaiters() {
 	if p.queued.Load() > 0 || p.draining.Load() {
 		p.wake()

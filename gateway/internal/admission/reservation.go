@@ -11,10 +11,10 @@ type Reservation struct {
 	session *Session
 	kind    Kind
 
-	// The session's lock guards these.
+	// The session's lock guards the following fields.
 	bytes     int64
-	allocated int64 // the part of bytes that exists already
-	reserved  int64 // the part that the reserve has admitted
+	allocated int64 // the part of bytes that is already allocated
+	reserved  int64 // the part of bytes that was admitted through the reserve
 	shared    []Part
 	written   chan<- struct{} // see Reserver.TakeAwaited
 	turn      chan<- struct{} // see Reserver.AwaitListTurn
@@ -22,13 +22,14 @@ type Reservation struct {
 	progress progress
 }
 
-// Admit grows the reservation of a request to bytes, of which allocated exist already. It fails with ErrTooManyCalls
-// or ErrExceedsMemory, and has then released the reservation.
+// Admit grows the reservation of a request to a total of bytes, of which allocated are already allocated. If that does
+// not fit, Admit releases the whole reservation, and returns ErrTooManyCalls or ErrExceedsMemory.
 func (r *Reservation) Admit(bytes, allocated int64) error {
 	return r.admit(bytes, allocated, headroom)
 }
 
-// headroomRule is the type of headroom.
+// headroomRule is a function like headroom. It returns how much must stay free if a connection holds held bytes in a
+// pool of size whole.
 type headroomRule func(held, whole int64) int64
 
 func (r *Reservation) admit(bytes, allocated int64, rule headroomRule) error {
@@ -49,7 +50,7 @@ func (r *Reservation) refuse(bytes int64) error {
 	return ErrTooManyCalls
 }
 
-// grow makes the reservation at least bytes, if that fits.
+// grow raises the reservation to at least bytes if that fits, and reports whether it did.
 func (r *Reservation) grow(bytes, allocated int64, rule headroomRule) bool {
 	s, p := r.session, &r.session.gateway.pool
 	s.mu.Lock()
@@ -62,7 +63,8 @@ func (r *Reservation) grow(bytes, allocated int64, rule headroomRule) bool {
 	held, whole := r.sessionBytes().Load()+more, p.forMessages()
 	needed := more
 	if r.kind == Watch {
-		// One revision can be larger than the pool. It is mostly in memory already, and could not be sent any later.
+		// The events of one revision can be larger than the whole pool, and would then never be sent. Most of their bytes are
+		// in memory already, so require at most half of the pool to be free.
 		needed = min(more, max(whole, 0)/2)
 	}
 	capacity, taken := p.take(more, needed+rule(held, whole))
@@ -87,7 +89,8 @@ func (r *Reservation) rank() rank {
 	return responseRank
 }
 
-// sessionBytes returns the counter of what its connection holds, of requests or of responses.
+// sessionBytes returns the session's counter that this reservation belongs to: the one for requests, or the one for
+// responses.
 func (r *Reservation) sessionBytes() *atomic.Int64 {
 	if r.kind < Response {
 		return &r.session.requestBytes
@@ -95,10 +98,11 @@ func (r *Reservation) sessionBytes() *atomic.Int64 {
 	return &r.session.responseBytes
 }
 
-// resize sets the size whether or not it fits. The caller holds the session's lock.
+// resize sets the size of the reservation, whether or not it fits. The caller holds the session's lock.
 func (r *Reservation) resize(bytes, allocated int64) { r.resizeSharing(bytes, allocated, nil) }
 
-// resizeSharing is resize for bytes that include shared parts.
+// resizeSharing is like resize, for a size that includes the shared parts. The pool is charged only once for each
+// shared part.
 func (r *Reservation) resizeSharing(bytes, allocated int64, shared []Part) {
 	if bytes == r.bytes && allocated == r.allocated && shared == nil {
 		return
@@ -111,13 +115,16 @@ func (r *Reservation) resizeSharing(bytes, allocated int64, shared []Part) {
 	}
 	r.allocated -= again
 	change := bytes - r.bytes + again
-	p.count(r.kind, change) // first, so that the metrics never show the next holder beside this one
+	// Update the count before p.held. Otherwise another response could take the released bytes first, and the metrics
+	// would briefly count both.
+	p.count(r.kind, change)
 	p.held.Add(change)
 	r.record(bytes, allocated, change)
 	p.wakeWaiters()
 }
 
-// record completes a change by which the pool has been charged. The caller holds the session's lock.
+// record updates the reservation and its session to the new size, after the caller has changed the pool's held counter
+// by change. The caller holds the session's lock.
 func (r *Reservation) record(bytes, allocated, change int64) {
 	p := &r.session.gateway.pool
 	r.sessionBytes().Add(bytes - r.bytes)
@@ -138,7 +145,8 @@ func (r *Reservation) record(bytes, allocated, change int64) {
 	p.record(change, grown)
 }
 
-// Keep says that bytes exist now, and that no more will. It releases the rest of the reservation.
+// Keep shrinks the reservation to bytes, and marks all of them as allocated. Call it when the final size is known and
+// nothing more will be allocated.
 func (r *Reservation) Keep(bytes int64) {
 	if r.session == nil {
 		return
@@ -149,7 +157,7 @@ func (r *Reservation) Keep(bytes int64) {
 	r.resize(bytes, bytes)
 }
 
-// Progress records that the client has read a part of the response. It does nothing on nil.
+// Progress records that the client has read a part of the response. It does nothing on a nil Reservation.
 func (r *Reservation) Progress() {
 	if r != nil {
 		r.progress.moved.Store(true)
@@ -174,13 +182,15 @@ func (r *Reservation) Shrink(bytes int64) {
 // Release releases all that is left. It may be called more than once, and on a nil or zero Reservation.
 func (r *Reservation) Release() { r.Shrink(math.MaxInt64) }
 
-// progress tells for how long something has not moved, without making its writers read the clock.
+// progress measures for how long a response has made no progress. Writers only set a flag, so they need not read the
+// clock.
 type progress struct {
 	moved atomic.Bool
-	since time.Time // only the actor uses it
+	since time.Time // used only by the actor
 }
 
-// stalled returns the time since the first call after the last movement.
+// stalled returns for how long there has been no progress. The time counts from the first call of stalled after the
+// last progress.
 func (p *progress) stalled(now time.Time) time.Duration {
 	if p.moved.Swap(false) || p.since.IsZero() {
 		p.since = now

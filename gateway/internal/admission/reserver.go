@@ -8,18 +8,20 @@ import (
 	"troupe/actors"
 )
 
-// CountedBytesMin is the size from which a response needs a reservation. A smaller one costs less than its call.
+// CountedBytesMin is the size from which a response needs a reservation. A smaller response takes less memory than the
+// fixed cost that is already charged for its call.
 const CountedBytesMin = 2 << 10
 
-// Reserver reserves memory for the next response of a call. Small responses cost it no lock and no allocation. It is
-// for one goroutine, which ends with Take or Release. It implements watchactor.Credit.
+// Reserver reserves memory for the next response of a call. For small responses it takes no lock and allocates nothing.
+// Only one goroutine may use a Reserver, and must finish by calling Take or Release. Reserver implements
+// watchactor.Credit.
 type Reserver struct {
 	gateway *Gateway
 	call    context.Context
 	kind    Kind
 	session *Session // looked up for the first large response
 	next    *Reservation
-	begun   bool // next has taken its turn
+	begun   bool // true once next has been granted a large reservation
 }
 
 // Reserver returns an empty reserver for a call. The kind is Response or Watch.
@@ -27,7 +29,7 @@ func (g *Gateway) Reserver(call context.Context, kind Kind) Reserver {
 	return Reserver{gateway: g, call: call, kind: kind}
 }
 
-// reservation returns that of the next response.
+// reservation returns the Reservation for the next response, and creates it on first use.
 func (r *Reserver) reservation() *Reservation {
 	if r.session == nil {
 		r.session = r.gateway.Session(r.call)
@@ -38,26 +40,33 @@ func (r *Reserver) reservation() *Reservation {
 	return r.next
 }
 
-// Try reserves at least bytes in total, of which allocated exist already, if that is possible without waiting.
+// Try grows the reservation to at least bytes in total, of which allocated are already allocated. It never waits, and
+// reports whether it succeeded.
 func (r *Reserver) Try(bytes, allocated int) bool {
 	if bytes < CountedBytesMin {
 		return true
 	}
 	if bytes > allowanceBytes && r.gateway.pool.overdrawn() {
-		return false // even if it has been reserved: the measurement on which that rested was wrong
+		// Fail even if the bytes are already reserved, because the measurement that allowed the reservation was wrong.
+		return false
 	}
 	owed := r.gateway.pool.owed.Load()
 	if r.begun {
-		owed = 0 // it then ends sooner
+		owed = 0 // a response that has begun need not yield to a waiting one, and so frees its memory sooner
 	}
 	fits := r.reservation().grow(int64(bytes), int64(allocated), headroomBehind(owed))
 	r.begun = fits && bytes > allowanceBytes
 	return fits
 }
 
-// Reserve reserves at least bytes in total; 0 releases. It holds nothing while it waits, and neither should the caller.
-// It fails with the context's cause, with actors.ErrStopped or, except for a watch, with ErrTooManyAnswers or
-// ErrExceedsMemory.
+// Reserve grows the reservation to at least bytes in total, and waits for memory if necessary. A size of 0 releases the
+// reservation.
+//
+// Before it waits, Reserve releases what it has reserved so far. The caller should not hold other memory during the
+// wait either.
+//
+// Reserve fails with the context's cause or with actors.ErrStopped. Except for a watch, it can also fail with
+// ErrTooManyAnswers or ErrExceedsMemory.
 func (r *Reserver) Reserve(ctx context.Context, bytes int) error {
 	if bytes == 0 {
 		r.Release()
@@ -92,9 +101,12 @@ func (r *Reserver) Bytes() int {
 	return int(r.next.bytes)
 }
 
-// CouldReserve reports whether so many bytes would fit if no other client held anything. It implements
-// watchactor.BoundedCredit. What others are loading lowers the measured capacity for a while. So, as for a read, the
-// answer is no only after growthWaitMax in a quiet pool, or after waitMax.
+// CouldReserve reports whether bytes would fit if no other client held any memory. It implements
+// watchactor.BoundedCredit.
+//
+// Data that other clients are loading lowers the measured capacity for a while. So, like a waiting read, CouldReserve
+// keeps measuring. It returns false after growthWaitMax in a quiet pool, or after waitMax. It returns false at once if
+// bytes exceeds what the highest capacity so far allows.
 func (r *Reserver) CouldReserve(bytes int) bool {
 	p := &r.gateway.pool
 	fits := func() bool { return couldFit(int64(bytes), p.capacity.Load()) }
@@ -113,15 +125,16 @@ func (r *Reserver) CouldReserve(bytes int) bool {
 	return true
 }
 
-// WithGuess returns what to reserve for a response of which known bytes are certain. The guess for the rest adds at
-// most a quarter of the pool, and never makes the response too large for it.
+// WithGuess returns how much to reserve for a response whose final size is not known. known bytes are certain, and
+// guess estimates the rest. The estimate adds at most a quarter of the pool, and never makes the reservation too large
+// to fit into the pool.
 func (g *Gateway) WithGuess(known int, guess int64) int {
 	whole := g.pool.forMessages()
 	return known + int(max(min(guess, whole/4, whole/4*3-int64(known)), 0))
 }
 
-// ExceedsMemory reports whether a response of that size would not fit even into the largest pool that the member has
-// had under its present limit.
+// ExceedsMemory reports whether a response of the given size would not fit even at the highest capacity that the pool
+// has had under the current memory limit.
 func (g *Gateway) ExceedsMemory(bytes int) bool {
 	return !couldFit(int64(bytes), g.pool.highest.Load())
 }
@@ -136,9 +149,12 @@ func (g *Gateway) refuseResponse(bytes int, reason error) error {
 	return reason
 }
 
-// Take returns the reservation of a finished response, or nil for a small one, and leaves the reserver empty. It never
-// waits, and exceeds the capacity if too little was reserved: a write that has been applied must be answered. From now
-// on the client is expected to read, and the end of its session releases the reservation.
+// Take hands over the reservation for a finished response of the given size, and leaves the Reserver empty. It returns
+// nil for a response smaller than CountedBytesMin.
+//
+// Take never waits. If too little was reserved, it exceeds the pool's capacity, because a write that has been applied
+// must get its response. From this point on, the client is expected to read the response. If the session ends first,
+// that releases the reservation.
 func (r *Reserver) Take(bytes int) *Reservation {
 	if bytes < CountedBytesMin {
 		r.Release()
@@ -148,8 +164,8 @@ func (r *Reserver) Take(bytes int) *Reservation {
 	return r.TakeAwaited(bytes, nil)
 }
 
-// TakeAwaited is Take for a response of any size above 0. Unless written is nil, it gets one value when the reservation
-// has been released, and must have space for that.
+// TakeAwaited is like Take, but returns a reservation for a response of any size above 0. If written is not nil, it
+// receives one value when the reservation is released, and must have buffer space for that value.
 func (r *Reserver) TakeAwaited(bytes int, written chan<- struct{}) *Reservation {
 	return r.take(bytes, nil, written)
 }
@@ -163,7 +179,7 @@ func (r *Reserver) take(bytes int, shared []Part, written chan<- struct{}) *Rese
 	taken.written = written
 	taken.resizeSharing(int64(bytes), int64(bytes), shared)
 	if s.unsent == nil {
-		taken.resize(0, 0) // closed
+		taken.resize(0, 0) // the session is closed, so release at once
 	} else {
 		s.unsent[taken] = struct{}{}
 	}

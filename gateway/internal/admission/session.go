@@ -17,30 +17,31 @@ type Client interface {
 	RemoteAddr() net.Addr
 	Output() conn.Output
 	Kept() bool
-	// Keep tries again to have the connection kept. It fails if that is closed.
+	// Keep tries again to make the connection a kept one, which cannot be evicted (see conn.Budget). It fails if the
+	// connection is closed.
 	Keep() error
 	Kind() *conn.Kind
-	// Close must lead to Session.Closed.
+	// Close closes the connection, and must cause a call of Session.Closed.
 	Close() error
 }
 
-// Session is what one connection holds. It implements conn.Session.
+// Session tracks the calls and the memory that one connection holds. It implements conn.Session.
 type Session struct {
 	gateway                     *Gateway
 	client                      Client
 	calls                       [callKinds]atomic.Int64
-	reserved                    [callKinds]atomic.Int64 // how many of the calls the reserve has admitted
+	reserved                    [callKinds]atomic.Int64 // how many of calls were admitted through the reserve
 	streams                     atomic.Int64
-	requestBytes, responseBytes atomic.Int64 // of its reservations; written under mu
-	announced                   atomic.Int64 // what its uploads have yet to be charged
-	uploaded                    atomic.Int64 // when one of them last advanced, by uploads.now
+	requestBytes, responseBytes atomic.Int64 // the total size of the session's reservations; written under mu
+	announced                   atomic.Int64 // bytes that uploads have announced, but that are not charged yet
+	uploaded                    atomic.Int64 // when any upload last made progress, as a value of uploads.now
 	fair                        fair.Connection
-	name                        atomic.Pointer[string] // of the certificate or the address, once a call has asked
+	name                        atomic.Pointer[string] // caches the client name from the certificate or the address
 
 	mu     sync.Mutex
-	unsent map[*Reservation]struct{}                   // responses that wait for the client; nil once closed
-	ends   map[context.Context]context.CancelCauseFunc // of the open streams
-	lists  *listRound                                  // nil before the first large list
+	unsent map[*Reservation]struct{}                   // responses not yet sent to the client; nil once closed
+	ends   map[context.Context]context.CancelCauseFunc // the cancel function of each open stream
+	lists  *listRound                                  // nil before the first large Range response
 }
 
 // Open starts the session of a connection. The connection's conn.Session must be the result, or embed it.
@@ -56,10 +57,10 @@ func (g *Gateway) newSession(client Client) *Session {
 	return &Session{gateway: g, client: client, unsent: make(map[*Reservation]struct{})}
 }
 
-// SessionHolder is a context that may know its session, which saves a walk through its parents.
+// SessionHolder is a context that may hold its Session directly, which saves a search through its parent contexts.
 type SessionHolder interface{ KnownSession() *Session }
 
-// Session returns the session of a call. Calls without a connection share one that is never evicted.
+// Session returns the session of a call. All calls without a connection share one session, which is never evicted.
 func (g *Gateway) Session(call context.Context) *Session {
 	if holder, ok := call.(SessionHolder); ok && holder.KnownSession() != nil {
 		return holder.KnownSession()
@@ -74,7 +75,8 @@ func (g *Gateway) Session(call context.Context) *Session {
 
 func (s *Session) self() *Session { return s }
 
-// Closed releases the unsent responses, because grpc-go does not free what is queued on a broken connection.
+// Closed implements conn.Session. It releases the memory of the session's unsent responses itself, because grpc-go does
+// not free the buffers that are queued on a broken connection.
 func (s *Session) Closed() {
 	s.mu.Lock()
 	for r := range s.unsent {
@@ -88,7 +90,7 @@ func (s *Session) Closed() {
 	s.gateway.send(closed{s})
 }
 
-// AwaitCollection is that of the Gateway.
+// AwaitCollection calls Gateway.AwaitCollection.
 func (s *Session) AwaitCollection() { s.gateway.AwaitCollection() }
 
 // Crowded implements conn.Session.
@@ -97,11 +99,12 @@ func (s *Session) Crowded() bool { return s.gateway.pool.free() < s.gateway.pool
 // Reservation returns an empty reservation for a request.
 func (s *Session) Reservation(kind Kind) Reservation { return Reservation{session: s, kind: kind} }
 
-// Enter counts a call. It fails with ErrTooManyCalls, or with context.Canceled if the client has closed its
-// connection; otherwise the caller calls Leave.
+// Enter admits a new call of the given kind, and charges its fixed cost. It fails with ErrTooManyCalls, or with
+// context.Canceled if the client has closed its connection. On success, the caller must call Leave.
 func (s *Session) Enter(limit *Limit) error {
 	g := s.gateway
-	vital := limit.rank >= leaseRank || limit == &g.Limits.Logins // an operator may have to log in first
+	// Vital calls do not need a kept connection. Logins count as vital, because an operator may have to log in first.
+	vital := limit.rank >= leaseRank || limit == &g.Limits.Logins
 	if !vital && s.client != nil && !s.client.Kept() {
 		g.findSpace(g.affordsConnection)
 		if s.client.Keep() != nil {
@@ -116,7 +119,8 @@ func (s *Session) Enter(limit *Limit) error {
 	return s.Charge(limit)
 }
 
-// Charge is Enter for an HTTP request, which may be a probe and so needs no kept connection.
+// Charge is like Enter, but does not require the connection to be kept (see conn.Budget). It is for HTTP requests,
+// which may be health probes.
 func (s *Session) Charge(limit *Limit) error {
 	p := &s.gateway.pool
 	limit.open.Add(1)
@@ -139,7 +143,8 @@ func (s *Session) useReserve(limit *Limit, held int64) bool {
 	return true
 }
 
-// Leave undoes Enter or Charge. Whichever call ends first gives back what the session has of the reserve.
+// Leave undoes Enter or Charge. If the session has calls of this kind that were admitted through the reserve, Leave
+// returns one call's cost to the reserve, no matter which call has ended.
 func (s *Session) Leave(limit *Limit) {
 	s.uncharge(limit)
 	reserved := &s.reserved[limit.index]
@@ -160,14 +165,14 @@ func (s *Session) uncharge(limit *Limit) {
 // Calls returns the number of open calls, including streams.
 func (s *Session) Calls() (calls int64) {
 	for i := range s.calls {
-		if i != s.gateway.Limits.HTTP2.index { // the calls that these requests make are counted already
+		if i != s.gateway.Limits.HTTP2.index { // an HTTP/2 request's call is already counted under its own kind
 			calls += s.calls[i].Load()
 		}
 	}
 	return calls
 }
 
-// Unsent returns the bytes of the large responses that wait for the client.
+// Unsent returns the total size of the large responses that have not been sent to the client yet.
 func (s *Session) Unsent() (bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

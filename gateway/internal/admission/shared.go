@@ -2,7 +2,7 @@ package admission
 
 import "sync"
 
-// Part names bytes that several responses may hold at once, such as an event that goes to many watchers.
+// Part identifies bytes that several responses may refer to at once, such as an event that goes to many watchers.
 type Part struct {
 	First *byte
 	Bytes int
@@ -14,7 +14,7 @@ type sharedParts struct {
 	holders map[Part]int
 }
 
-// join adds a holder to each part. It returns the bytes of those that had one already.
+// join adds one holder to each part. It returns the total size of the parts that already had a holder.
 func (s *sharedParts) join(parts []Part) (bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -45,8 +45,11 @@ func (s *sharedParts) leave(parts []Part) (bytes int64) {
 	return bytes
 }
 
-// Share says that the response refers to these parts and has no copy of them. That lasts until its size changes. Its
-// connection still counts as holding all of it. It does nothing on nil, and must be called at most once.
+// Share records that the response refers to parts, and has no copy of them, so that the pool is charged only once for
+// each part. The sharing lasts until the reservation's size changes. The response's session still counts as holding the
+// full size.
+//
+// Share does nothing on a nil Reservation. It must be called at most once.
 func (r *Reservation) Share(parts []Part) {
 	if r == nil || len(parts) == 0 {
 		return
@@ -64,14 +67,14 @@ func (r *Reservation) Share(parts []Part) {
 	p.wakeWaiters()
 }
 
-// TakeShared is Take and Share in one step. A thousand responses with the same large value would otherwise overdraw the
-// pool between the two.
+// TakeShared combines Take and Share in one step. With two steps, a thousand responses that contain the same large
+// value would each be charged in full between them, and overdraw the pool.
 func (r *Reserver) TakeShared(bytes int, parts []Part) *Reservation {
 	return r.take(bytes, parts, nil)
 }
 
-// Unshare charges all of a response again, which is about to be copied. It reports false, and changes nothing, if that
-// does not fit.
+// Unshare undoes Share, and charges the full size of the response again. Call it before the shared parts are copied. If
+// the full size does not fit, Unshare changes nothing and returns false.
 func (r *Reservation) Unshare() bool {
 	s, p := r.session, &r.session.gateway.pool
 	s.mu.Lock()

@@ -8,38 +8,44 @@ import (
 	"sync"
 )
 
-// endsPerYield is how many streams end together.
+// endsPerYield is how many streams EndStreams ends before it yields the processor.
 const endsPerYield = 64
 
-// fewStreamsBytes is how much memory must be free for each open stream, if the streams are to count as few.
+// fewStreamsBytes is how much memory must be free for each open stream for FewStreams to return true.
 const fewStreamsBytes = 1 << 20
 
-// These are shared by the process, as Go's run queue is.
+// These variables are global because they protect Go's run queue, which the whole process shares.
 var (
 	ending   sync.Mutex
 	yielding = make(chan struct{}, 4)
 )
 
-// Yield lets other goroutines run before a stream opens or ends, which is costly. If thousands did that at once, each
-// step of every other call, and each message from a peer, would wait behind them in Go's run queue. So only a few
-// callers are in that queue, and the others sleep.
+// Yield lets other goroutines run. Call it before opening or ending a stream, which takes much CPU time.
+//
+// If thousands of streams opened or ended at once, every step of every other call, and every message from a peer, would
+// wait behind them in Go's run queue. So Yield lets only a few of its callers into the run queue at a time, and the
+// others sleep.
 func Yield() {
 	yielding <- struct{}{}
 	runtime.Gosched()
 	<-yielding
 }
 
-// YieldIfCrowded is Yield on a connection with many streams, which its client may cancel all at once. New streams must
-// call it too, or they could open faster than the old ones end.
+// YieldIfCrowded calls Yield if the connection has many streams, because the client may cancel all of them at once.
+// Streams must call it both when they end and when they open. Otherwise new streams could open faster than old ones
+// end.
 func (s *Session) YieldIfCrowded() {
 	if s.Streams() > endsPerYield {
 		Yield()
 	}
 }
 
-// FewStreams reports whether a watch stream may write 32 KiB at a time, which saves system calls. If its client stalls,
-// it holds up to three times that in gRPC's buffers. All who do so were open when the last of them asked, so they hold
-// about a tenth of what was free then.
+// FewStreams reports whether so few streams are open that a watch stream may write 32 KiB at a time, which saves system
+// calls.
+//
+// If the client of such a stream stalls, the stream holds up to three times that amount in gRPC's buffers. The total is
+// still bounded. When the last of these streams called FewStreams, all of them were open, and 1 MiB was free for each.
+// So together they hold about a tenth of the memory that was free then.
 func (g *Gateway) FewStreams() bool { return g.Limits.Streams.Open()*fewStreamsBytes <= g.pool.free() }
 
 // AddStream counts an open stream until RemoveStream.
@@ -64,10 +70,10 @@ func (s *Session) RemoveStream(stream context.Context) {
 // Streams returns the number of open streams.
 func (s *Session) Streams() int64 { return s.streams.Load() }
 
-// EndStreams ends the streams of a closed connection, unless they are few.
+// EndStreams ends the streams of a closed connection gradually. It does nothing if the connection has only a few.
 //
-// If a client with 100,000 watches dies, ending them takes seconds. With all their handlers in Go's run queue, raft's
-// heartbeats would wait that long. So the streams end a few at a time, one connection after another.
+// If a client with 100,000 watches dies, ending them takes seconds. With all their handlers in Go's run queue at once,
+// raft's heartbeats would wait that long. So the streams end a few at a time, and one connection after another.
 func (s *Session) EndStreams() {
 	if s.Streams() <= endsPerYield {
 		return

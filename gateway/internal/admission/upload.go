@@ -7,49 +7,56 @@ import (
 )
 
 const (
-	// An upload is stalled if none on its connection has advanced for connectionSilenceMax, or itself for
-	// uploadSilenceMax. The second is longer, because on a slow link hundreds may take turns.
+	// An upload counts as stalled if no upload on its connection has made progress for connectionSilenceMax, or if the
+	// upload itself has made none for uploadSilenceMax. The second limit is longer, because hundreds of uploads may take
+	// turns on a slow link.
 	connectionSilenceMax = 5 * time.Second
 	uploadSilenceMax     = 40 * time.Second
-	// searchInterval keeps a flood of refusals from searching all uploads each time.
+	// searchInterval is the minimum time between two searches for stalled uploads, so that a flood of rejections does not
+	// scan all uploads each time.
 	searchInterval = 100 * time.Millisecond
-	// releaseWaitMax bounds the wait for the handlers of interrupted uploads, which only need a processor.
+	// releaseWaitMax limits the wait for the handlers of interrupted uploads to release their memory. These handlers only
+	// need CPU time to do that.
 	releaseWaitMax = time.Second
 
-	// Copies is how often a request is in memory while it is decoded: as it has arrived, and as a message.
+	// Copies is the number of copies of a request that are in memory while it is decoded: the received bytes, and the
+	// decoded message.
 	Copies = 2
 
-	// stalledKind names the uploads that were ended for others.
+	// stalledKind is the label, in logs and metrics, for stalled uploads that were ended to free memory for other
+	// requests.
 	stalledKind = "stalled_upload"
 )
 
-// uploads are the large requests that are arriving. Like the counters of Limits they are shared by the handlers,
-// because the decision to refuse a call cannot queue behind the flood that causes it.
+// uploads tracks the large requests that are still arriving. The handlers share it directly, like the counters in
+// Limits, and do not go through the actor. Otherwise the decision to reject a call would queue behind the flood that
+// makes the rejection necessary.
 type uploads struct {
 	epoch time.Time
 
 	mu         sync.Mutex
 	open       map[*Upload]struct{}
 	nextSearch time.Duration
-	// ending counts the interrupted uploads that have not ended yet. The last of them closes ended, and makes it nil.
+	// ending counts the uploads that have been interrupted, but have not called End yet. The last of them closes ended,
+	// and sets it to nil.
 	ending int
 	ended  chan struct{}
 }
 
 func (all *uploads) now() time.Duration { return time.Since(all.epoch) }
 
-// Upload is a large request that is arriving. It may take any time while memory is free. Once it has stalled, it is
-// interrupted before anybody is refused.
+// Upload is a large request that is still arriving. While memory is free, an upload may take any time. When memory is
+// short, stalled uploads are interrupted before any other request is rejected.
 type Upload struct {
 	reservation *Reservation
 	interrupt   func()
-	// length is the announced size, and received the part of it that is charged.
+	// length is the announced size of the request. received is the part of length that has been charged.
 	length, received int64
-	advanced         atomic.Int64 // by uploads.now
+	advanced         atomic.Int64 // the time of the last progress, as a value of uploads.now
 }
 
-// Track begins an upload whose caller does the charging. interrupt must not wait, and must lead to End. It is not
-// called after End.
+// Track registers an upload whose memory the caller charges itself. interrupt is called if the upload has stalled while
+// memory is short. It must not block, and must cause a call of End. It is never called after End.
 func (r *Reservation) Track(interrupt func()) *Upload {
 	u := &Upload{reservation: r, interrupt: interrupt}
 	u.noteProgress()
@@ -60,16 +67,19 @@ func (r *Reservation) Track(interrupt func()) *Upload {
 	return u
 }
 
-// Announce is Track for a request of known length, which is charged by Upload.Grow. It fails as Admit does.
+// Announce is like Track, for a request of known length whose memory is charged by Upload.Grow. It returns the same
+// errors as Admit if the whole request is not expected to fit.
 //
-// An announcement takes no memory, so it counts against nobody but its own connection. A client sends the frames of its
-// calls in turn: of 1,000 puts of 1 MB, most would otherwise be refused only when half sent.
+// Announce rejects early because a client interleaves the frames of its calls. Of 1,000 concurrent puts of 1 MB, most
+// would otherwise be rejected only after half of their bytes had been sent. An announcement takes no memory, so it
+// counts only against its own connection.
 func (r *Reservation) Announce(length int64, interrupt func()) (*Upload, error) {
 	s, p := r.session, &r.session.gateway.pool
 	fits := s.gateway.findSpace(func() bool {
 		announced := s.announced.Load() + Copies*length
 		held := s.requestBytes.Load() + announced
-		return p.free()-announced >= headroom(held, p.forMessages()) || held <= allowanceBytes // Grow asks the reserve
+		// A connection that holds very little is always accepted here, because Grow can use the reserve for it.
+		return p.free()-announced >= headroom(held, p.forMessages()) || held <= allowanceBytes
 	})
 	if !fits {
 		return nil, r.refuse(Copies * length)
@@ -80,7 +90,8 @@ func (r *Reservation) Announce(length int64, interrupt func()) (*Upload, error) 
 	return u, nil
 }
 
-// Grow charges the first bytes of the request, and the copy that decoding will make. It fails as Admit does.
+// Grow records that bytes of the request have arrived in total. It charges them, and the copy that decoding will make.
+// It returns the same errors as Admit.
 func (u *Upload) Grow(bytes int64) error {
 	s := u.reservation.session
 	u.noteProgress()
@@ -90,11 +101,13 @@ func (u *Upload) Grow(bytes int64) error {
 	return u.reservation.admit(Copies*bytes, bytes, uploadHeadroom)
 }
 
-// uploadHeadroom is less than an announcement needs. Otherwise, in a flood, new uploads would keep taking the memory of
-// those that are half done, and none would finish.
+// uploadHeadroom is the headroom rule for an upload that has already begun. It demands less free memory than Announce
+// does for a new upload. Otherwise, in a flood, new uploads would keep taking the memory that half-finished uploads
+// need, and none would finish.
 func uploadHeadroom(held, whole int64) int64 { return headroom(held, whole) * 2 / 3 }
 
-// End reports whether the upload was interrupted, and has then released its memory. It must be called once.
+// End unregisters the upload, and reports whether it was interrupted. If so, End also releases the upload's memory. It
+// must be called exactly once.
 func (u *Upload) End() (interrupted bool) {
 	s := u.reservation.session
 	s.announced.Add(Copies * (u.received - u.length))
@@ -128,7 +141,8 @@ func (u *Upload) stalled(now time.Duration) bool {
 		now-time.Duration(u.advanced.Load()) >= uploadSilenceMax
 }
 
-// endStalledUploads returns when their memory is free.
+// endStalledUploads interrupts the stalled uploads, and waits up to releaseWaitMax until they have released their
+// memory.
 func (g *Gateway) endStalledUploads() {
 	count, ended := g.uploads.interruptStalled()
 	if count > 0 {
@@ -144,7 +158,8 @@ func (g *Gateway) endStalledUploads() {
 	}
 }
 
-// interruptStalled also returns uploads.ended.
+// interruptStalled interrupts the stalled uploads, and returns their number. ended is closed once all interrupted
+// uploads have ended, and is nil if there are none.
 func (all *uploads) interruptStalled() (count int, ended <-chan struct{}) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
