@@ -14,10 +14,11 @@ import (
 	"troupe/proto"
 )
 
-// authHandler serves a request of the Auth service in the form of an entry.
+// authHandler handles a request of the Auth service that has been wrapped in a raft entry (InternalRaftRequest).
 type authHandler func(context.Context, *pb.InternalRaftRequest) (*proto.Result, error)
 
-// authMethod registers a method whose request goes into the entry's field of the same type.
+// authMethod registers a method of the Auth service. It puts each request into the field of InternalRaftRequest that
+// has the request's type, and passes the result to handle.
 func authMethod[T any, P message[T]](v service, name string, handle authHandler) {
 	var field protoreflect.FieldDescriptor
 	fields := new(pb.InternalRaftRequest).ProtoReflect().Descriptor().Fields()
@@ -39,8 +40,9 @@ func authMethod[T any, P message[T]](v service, name string, handle authHandler)
 
 func (s *Server) authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
 	response, err := s.login(ctx, r)
-	// clientv3 logs in again as soon as a stop ends its watch. The restart would forget that token, and a watch that is
-	// resumed with an invalid one ends for good. A login may be repeated even though it was proposed.
+	// If this member is stopping, send the client to another member. clientv3 logs in again as soon as the stop ends its
+	// watch. This member would forget the new token when it restarts, and a watch that is resumed with an invalid token
+	// fails permanently. It is safe for the client to repeat a login that has already been proposed.
 	if s.cfg.State.StreamLifetime.Err() != nil && serving.Follows(ctx) {
 		return nil, rpcerr.ErrTryElsewhere
 	}
@@ -57,14 +59,16 @@ func (s *Server) login(ctx context.Context, r *pb.AuthenticateRequest) (*pb.Auth
 
 func (s *Server) readAuth(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
 	err := s.cfg.Linearize(ctx)
-	s.cfg.Recorder.Requests.Proposed(r, telemetry.CallOf(ctx).Took(), err) // as etcd, where these are entries
+	// Count the request as a proposal in the metrics, as etcd does, where these reads go through the raft log.
+	s.cfg.Recorder.Requests.Proposed(r, telemetry.CallOf(ctx).Took(), err)
 	if err != nil {
 		return nil, err
 	}
 	return s.cfg.Guard.ReadAuth(ctx, r)
 }
 
-// userAdd replaces the password by its hash, so that it reaches neither the WAL nor other members.
+// userAdd replaces the password with its hash before it proposes the request, so that the password reaches neither the
+// WAL nor other members.
 func (s *Server) userAdd(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
 	add := r.AuthUserAdd
 	if !add.Options.GetNoPassword() && (add.Password != "" || add.HashedPassword == "") {
@@ -73,7 +77,8 @@ func (s *Server) userAdd(ctx context.Context, r *pb.InternalRaftRequest) (*proto
 			return nil, err
 		}
 	} else if _, err := base64.StdEncoding.DecodeString(add.HashedPassword); err != nil {
-		// etcd adds the user whatever the hash is. This one is bcrypt's own text, or matches no password.
+		// The hash is not valid base64, but etcd adds the user whatever the hash is. So encode it. If it is a plain bcrypt
+		// hash, it then works, and otherwise it matches no password.
 		add.HashedPassword = base64.StdEncoding.EncodeToString([]byte(add.HashedPassword))
 	}
 	add.Password = ""

@@ -11,7 +11,8 @@ import (
 	"troupe/gateway/internal/telemetry"
 )
 
-// countedHealth counts the calls of grpc-go's health service, which answers also while the member starts or drains.
+// countedHealth adds call metrics to grpc-go's health service. That service also responds while the member starts or
+// drains.
 type countedHealth struct {
 	healthpb.HealthServer
 	recorder           *telemetry.Recorder

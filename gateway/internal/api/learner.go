@@ -8,7 +8,7 @@ import (
 	"troupe/storeactor"
 )
 
-// learnerServes reports whether this member answers a unary request while it is a learner.
+// learnerServes reports whether this member serves a unary request while it is a learner.
 func (s *Server) learnerServes(in protobuf.Message) bool {
 	readOnly := s.cfg.ReadOnlyLearner
 	switch r := in.(type) {

@@ -11,8 +11,8 @@ import (
 	"troupe/storeactor"
 )
 
-// isLocal reports whether a unary request asks only about this member, or accepts stale data. Such requests are served
-// by a member that sends all others away.
+// isLocal reports whether a unary request concerns only this member, or accepts stale data. A member serves such
+// requests even while it redirects all other requests to other members.
 func isLocal(in protobuf.Message) bool {
 	switch r := in.(type) {
 	case *pb.StatusRequest, *pb.HashKVRequest, *pb.HashRequest, *pb.DefragmentRequest, *pb.MoveLeaderRequest,
@@ -30,8 +30,9 @@ func isLocal(in protobuf.Message) bool {
 	return false
 }
 
-// isProbe reports whether a unary request is one of monitoring, or maintains this member. It does not show that the
-// member has clients. `etcdctl endpoint health` reads the key "health".
+// isProbe reports whether a unary request comes from monitoring, or from the maintenance of this member. Such a request
+// does not count as evidence that the member has clients. For example, `etcdctl endpoint health` reads the key
+// "health".
 func isProbe(in protobuf.Message) bool {
 	switch r := in.(type) {
 	case *pb.RangeRequest:
@@ -44,10 +45,12 @@ func isProbe(in protobuf.Message) bool {
 	return isLocal(in)
 }
 
-// isLocalStream is isLocal for the streams of an API. A linearizable RangeStream is refused once its request is read.
+// isLocalStream is like isLocal, for the streams of an API. Every RangeStream counts as local here. A linearizable
+// RangeStream is rejected later, once its request has been read.
 //
-// etcd gives a snapshot without a quorum, but not before it has had one since its start. A nightly etcdctl relies on
-// that to keep its last good file, so a member that is not ready gives one only to a caller that accepts stale data.
+// etcd serves a snapshot without a quorum, but only if it has had a quorum since its start. A nightly `etcdctl snapshot
+// save` relies on that to keep its last good file. So a member that is not ready serves a snapshot only to a caller
+// that explicitly accepts stale data.
 func isLocalStream(ctx context.Context, api string, ready bool) bool {
 	if api == apiSnapshot {
 		return ready || len(metadata.ValueFromIncomingContext(ctx, proto.StaleMetadata)) > 0

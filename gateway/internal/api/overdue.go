@@ -11,14 +11,16 @@ import (
 )
 
 const (
-	// overdueWaitDefault bounds the wait for an overdue change if the client has set no deadline. The change may be lost.
+	// overdueWaitDefault limits how long a change of the cluster is awaited beyond the request timeout, if the client has
+	// set no deadline. A limit is needed because the change may have been lost.
 	overdueWaitDefault = time.Minute
-	// overduePoll is how often such a wait looks for the change.
+	// overduePoll is how often poll checks whether an overdue change has taken effect.
 	overduePoll = 20 * time.Millisecond
 )
 
-// extendedContext returns the context for waiting beyond the request timeout, which etcd does not apply to changes of
-// the cluster. It ends with the client's deadline, and when this member stops or redirects the call.
+// extendedContext returns a context for waiting longer than the request timeout, because etcd does not apply that
+// timeout to changes of the cluster. The context ends at the client's deadline, when this member stops, or when this
+// member redirects the call.
 func (s *Server) extendedContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -42,8 +44,9 @@ func poll(ctx context.Context, done func() bool) bool {
 	return true
 }
 
-// changeMembers changes the membership, however long that takes. It repeats only a change that was never proposed.
-// After another timeout it waits for the change to appear.
+// changeMembers changes the cluster's membership, and keeps waiting beyond the request timeout. It retries only if the
+// change was never proposed. After any other timeout, the change may still be committed, so changeMembers waits for it
+// to appear in the membership.
 func (s *Server) changeMembers(ctx context.Context, verb raftactor.MemberVerb, m proto.Member) (
 	*proto.Membership, error) {
 	extended, cancel := s.extendedContext(ctx)
@@ -83,7 +86,8 @@ func hasChange(members *proto.Membership, verb raftactor.MemberVerb, change prot
 	}
 }
 
-// transfer hands leadership over. After a timeout it waits for an election that is still running.
+// transfer moves leadership to the member to. If the transfer times out, the election may still be running, so transfer
+// waits for its result.
 func (s *Server) transfer(ctx context.Context, to proto.MemberID) error {
 	err := s.cfg.Guard.MoveLeader(ctx, to)
 	if !errors.Is(err, raftactor.ErrTransferTimeout) {

@@ -9,15 +9,20 @@ import (
 	"troupe/gateway/serving"
 )
 
-// This file applies serving.State.Redirects to streams and connections.
+// This file ends streams, and asks connections to reconnect, when this member redirects their clients to other members
+// (see serving.State.Redirects).
 
-// endWhenBehind ends a call with ErrTryElsewhere if it is redirected while the member is behind.
+// endWhenBehind ends a call with ErrTryElsewhere when this member falls behind the cluster, provided that the member
+// redirects this call (see serving.State.Redirects).
 func (s *Server) endWhenBehind(call context.Context, end context.CancelCauseFunc) (stop func() bool) {
 	return s.cfg.State.RedirectWhenBehind(call, end)
 }
 
-// moveRenewals ends a keepalive stream in time for its client to renew elsewhere. A client that may not reopen the
-// stream keeps it even on a full disk, because renewals need no space.
+// moveRenewals ends a LeaseKeepAlive stream when this member falls behind or loses its quorum, early enough for the
+// client to renew at another member.
+//
+// It does so only for clients that are known to reopen the stream (see serving.Follows). Any other client keeps its
+// stream even if the disk is full, because renewals need no disk space.
 func (s *Server) moveRenewals(call context.Context, end context.CancelCauseFunc) (stop func()) {
 	if !serving.Follows(call) {
 		return func() {}
@@ -32,8 +37,9 @@ func (s *Server) moveRenewals(call context.Context, end context.CancelCauseFunc)
 	}
 }
 
-// endWithoutLeader ends a stream that requires a leader. etcd does that only while it knows none, so a leader that
-// merely confirms nothing ends only redirected streams.
+// endWithoutLeader ends a stream that requires a leader when this member loses contact with its leader. etcd ends such
+// streams only while it knows no leader at all. So if a leader is known, but merely confirms nothing, only the streams
+// that this member redirects are ended.
 func (s *Server) endWithoutLeader(call context.Context, end context.CancelCauseFunc) (stop func()) {
 	return s.cfg.State.EndWithoutLeader(func(cause error) {
 		if s.cfg.Raft.Status().Leader == 0 || s.cfg.State.Redirects(call) {
@@ -42,19 +48,21 @@ func (s *Server) endWithoutLeader(call context.Context, end context.CancelCauseF
 	})
 }
 
-// releaseIfPinned takes the status of a call. Behind a TCP balancer, a client that is told to try elsewhere comes back
-// on the same connection for ever. So a connection whose calls keep being redirected is asked to reconnect.
+// releaseIfPinned is called with the status of each finished call, and asks a client to reconnect if its calls keep
+// being redirected. Behind a TCP load balancer, a client that is told to try another member would otherwise retry on
+// the same connection forever.
 //
-// A member without a quorum cannot know that this helps. If m1 hears nothing because the hosts of m2 and m3 have died,
-// the balancer has no ready member, and a client that left m1 would lose its stale reads too. So there, each call that
-// succeeds starts the wait again. A failed read does not count, because a stale one may be the client's next step.
+// A member without a quorum cannot know whether reconnecting helps. Suppose m1 has no quorum because the hosts of m2
+// and m3 have died. The balancer then has no ready member, and a client that left m1 would lose its serializable reads
+// too. So on such a member, each successful call restarts the delay before the client is asked to reconnect. A failed
+// read does not count as a refusal either, because the client's next step may be a serializable read.
 func (s *Server) releaseIfPinned(call context.Context, m *method, err error) {
 	state := s.cfg.State
 	if err == nil && state.InContact() {
 		return
 	}
 	client := conn.Of(call)
-	if client == nil || state.Stopping() { // a stop sends its own GOAWAY
+	if client == nil || state.Stopping() { // a stopping member sends its own GOAWAY
 		return
 	}
 	if err == nil {

@@ -25,7 +25,8 @@ const (
 	apiObserve   = "election-observe"
 )
 
-// stream is one streaming call: it counts messages and knows why it ends.
+// stream is one streaming call. It counts the call's messages, and the cause of its ctx is the reason why the call
+// ended.
 type stream struct {
 	grpc.ServerStream
 	ctx      context.Context
@@ -35,13 +36,15 @@ type stream struct {
 	api      string
 	session  *admission.Session
 	usage    *usage.Connection // nil without a connection
-	// call, bytes and count are, for a stream that answers one request, its times, what it has sent, and what it found.
+	// call, bytes and count are used only by a stream that responds to a single request. They hold its timings, the bytes
+	// that it has sent, and the number of keys that it has found.
 	call  *telemetry.Call
 	bytes int
 	count int64
-	// input is the message that was received last. Only the goroutine that receives uses it, and leaves it at its end.
+	// input is the message that was received last. Only the receiving goroutine uses it, and that goroutine releases it
+	// when it ends.
 	input wire.Request
-	// keep takes the stream out of those that the drain ends; false when the drain has begun.
+	// keep exempts the stream from being ended when the member drains. It returns false if the drain has already begun.
 	keep func() bool
 }
 
@@ -68,7 +71,7 @@ func streaming(v service, kind telemetry.CallType, name, api string, handle func
 	})
 }
 
-// serverStream registers a method that answers one request with a stream.
+// serverStream registers a method that takes one request and responds with a stream.
 func serverStream[T any, P message[T]](v service, name, api string, handle func(*stream, P) error) {
 	streaming(v, telemetry.ServerStream, name, api, func(s *stream) error {
 		defer s.input.Release()
@@ -111,7 +114,7 @@ func (s *Server) serveStream(raw grpc.ServerStream, session *admission.Session, 
 	}
 	life := s.cfg.State.StreamLifetime
 	if api == apiRange || api == apiSnapshot {
-		life = s.cfg.State.Lifetime // these finish by themselves
+		life = s.cfg.State.Lifetime // these streams finish by themselves, so they may run longer during a stop
 	}
 	keep := context.AfterFunc(life, func() { end(rpcerr.ErrDraining) })
 	defer keep()
@@ -119,10 +122,11 @@ func (s *Server) serveStream(raw grpc.ServerStream, session *admission.Session, 
 		session: session, usage: usageOf(ctx)})
 }
 
-// receive reads one message. The error is io.EOF when the client has closed its side. It counts whatever comes of it,
-// as send does; so do those of etcd.
+// receive reads one message, and returns io.EOF if the client has closed its side. Like send, and like etcd, it counts
+// a message in the metrics even if the operation fails.
 //
-// The message before has been answered when it is called, or passed on to an actor whose mailbox counts it.
+// receive first releases the memory of the previous message. By then the caller must have responded to that message, or
+// passed it to an actor whose mailbox accounts for its memory.
 func (s *stream) receive(m protobuf.Message) error {
 	s.input.Release()
 	s.input = wire.Request{Into: m, Session: s.session, Kind: admission.Control}
@@ -138,9 +142,9 @@ func (s *stream) receive(m protobuf.Message) error {
 	return err
 }
 
-// send writes one message; it is encoded when send returns.
+// send writes one message. When send returns, the message has been encoded, so the caller may reuse it.
 func (s *stream) send(m any) error {
-	switch m := m.(type) { // sending consumes a response
+	switch m := m.(type) { // measure the size first, because sending consumes a response
 	case *wire.Response:
 		s.recordMessage(m.EventKey(), &usage.Counts{SentBytes: int64(wire.HeaderBytesMax + m.Len())})
 	case protobuf.Message:

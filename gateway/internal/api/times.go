@@ -9,8 +9,9 @@ import (
 	"troupe/proto"
 )
 
-// revisionTimes serves proto/times.proto. Any user may ask, since every response's header shows the revision too.
-// The response can have 80 kB, so it is charged to the memory pool like that of a range.
+// revisionTimes implements the Times service (proto/times.proto). Any user may call it, because the header of every
+// response reveals the revision anyway. The response can reach 80 kB, so it is charged to the memory pool like the
+// response to a Range.
 func (s *Server) revisionTimes(ctx context.Context, _ *proto.RevisionTimesRequest) (*wire.Response, error) {
 	if _, err := s.cfg.Guard.State(ctx, "Times.Revisions"); err != nil {
 		return nil, err
@@ -26,6 +27,6 @@ func (s *Server) revisionTimes(ctx context.Context, _ *proto.RevisionTimesReques
 	if err != nil {
 		return nil, err
 	}
-	out.Prefix = []byte{} // the message lacks etcd's header
+	out.Prefix = []byte{} // this response has no etcd ResponseHeader
 	return out, nil
 }

@@ -11,8 +11,9 @@ import (
 	"troupe/proto"
 )
 
-// replaceUnknownCompares rewrites each comparison with an unknown target or result as a known one with the outcome that
-// etcd gives it. The log must hold no unknown enum value: etcd can crash on it during a downgrade.
+// replaceUnknownCompares rewrites each comparison that has an unknown target or result, as a valid comparison with the
+// same outcome that etcd would compute. The raft log must not contain unknown enum values, because etcd can crash on
+// them during a downgrade.
 func replaceUnknownCompares(r *pb.TxnRequest) {
 	for _, c := range r.GetCompare() {
 		_, knownResult := pb.Compare_CompareResult_name[int32(c.GetResult())]
@@ -20,11 +21,11 @@ func replaceUnknownCompares(r *pb.TxnRequest) {
 		if knownResult && knownTarget {
 			continue
 		}
-		result, version := pb.Compare_GREATER, int64(-1) // always holds
+		result, version := pb.Compare_GREATER, int64(-1) // version > -1 is always true
 		switch {
-		case c.Target == pb.Compare_VALUE: // holds if there is a key
+		case c.Target == pb.Compare_VALUE: // true if the key exists
 			version = 0
-		case knownResult && c.Result != pb.Compare_EQUAL: // an unknown target compares as equal
+		case knownResult && c.Result != pb.Compare_EQUAL: // etcd treats an unknown target as equal, so this is always false
 			result = pb.Compare_LESS
 		}
 		c.Result, c.Target, c.TargetUnion = result, pb.Compare_VERSION, &pb.Compare_Version{Version: version}
@@ -38,7 +39,7 @@ func replaceUnknownCompares(r *pb.TxnRequest) {
 	}
 }
 
-// namesKey reports whether a transaction holds anything but other transactions.
+// namesKey reports whether a transaction, or a transaction nested in it, contains a comparison or an operation on keys.
 func namesKey(r *pb.TxnRequest) bool {
 	for _, ops := range [...][]*pb.RequestOp{r.Success, r.Failure} {
 		for _, op := range ops {
@@ -50,7 +51,8 @@ func namesKey(r *pb.TxnRequest) bool {
 	return len(r.Compare) > 0
 }
 
-// keylessTxn answers a transaction that names no key. Even an anonymous caller may send one, so it gets no log entry.
+// keylessTxn handles a transaction that names no key. Such a transaction needs no permission, so even an anonymous
+// caller could use it to fill the raft log. keylessTxn therefore runs it as a read, without a log entry.
 func (s *Server) keylessTxn(ctx context.Context, r *pb.TxnRequest) (*wire.Response, error) {
 	return s.read(ctx, "ReadonlyTxn", false, func(ctx context.Context) (*wire.Response, error) {
 		return s.readWhole(ctx, func() (*proto.Result, error) {
@@ -65,7 +67,7 @@ func (s *Server) keylessTxn(ctx context.Context, r *pb.TxnRequest) (*wire.Respon
 	})
 }
 
-// keylessResponse has no header of its own.
+// keylessResponse builds the response to a transaction that names no key. The caller adds the outermost header.
 func keylessResponse(r *pb.TxnRequest) *pb.TxnResponse {
 	out := &pb.TxnResponse{Succeeded: true}
 	for _, op := range r.Success {

@@ -15,7 +15,7 @@ import (
 	"troupe/proto"
 )
 
-// recordCall counts a request that has been answered, for its client, its connection and its key's prefix.
+// recordCall adds a finished request to the usage statistics of its client, its connection and its key's prefix.
 func (s *Server) recordCall(c *telemetry.Call, in *wire.Request, sentBytes int) {
 	counts := usage.Counts{Calls: 1, ReceivedBytes: int64(in.Bytes), SentBytes: int64(sentBytes), ScannedKeys: c.Scanned,
 		Waited: c.Waited}
@@ -23,15 +23,16 @@ func (s *Server) recordCall(c *telemetry.Call, in *wire.Request, sentBytes int) 
 		&counts)
 }
 
-// recordMessage counts a message of a stream. A stream does not know its user, so it counts for the client of its
-// connection's latest call. RangeStream is counted as a whole, by recordCall.
+// recordMessage adds one message of a stream to the usage statistics. The stream's user is not known here, so the
+// message is attributed to the client of the connection's latest call. RangeStream is skipped, because recordCall
+// counts it as a whole.
 func (s *stream) recordMessage(key []byte, c *usage.Counts) {
 	if s.api != apiRange {
 		s.server.cfg.Recorder.Usage.Record(telemetry.Now(), s.session.ClientName(s.usage.Client()), s.usage, key, c)
 	}
 }
 
-// usageOf returns the counts of a call's connection, or nil.
+// usageOf returns the usage statistics of a call's connection, or nil.
 func usageOf(call context.Context) *usage.Connection {
 	if c := conn.Of(call); c != nil {
 		if counted, ok := c.Session.(interface{ Usage() *usage.Connection }); ok {
@@ -43,7 +44,7 @@ func usageOf(call context.Context) *usage.Connection {
 	return nil
 }
 
-// keyOf returns the key that a request counts for, or nil.
+// keyOf returns the key to which a request is attributed in the usage statistics, or nil.
 func keyOf(in protobuf.Message) []byte {
 	switch r := in.(type) {
 	case *pb.RangeRequest:
@@ -64,7 +65,8 @@ func keyOf(in protobuf.Message) []byte {
 	return nil
 }
 
-// keyOfTxn prefers the first operation's key, because a compare is often of a lock that is elsewhere.
+// keyOfTxn returns the key to which a transaction is attributed. It prefers the key of the first operation to that of
+// the first comparison, because a comparison often checks a lock under another prefix.
 func keyOfTxn(r *pb.TxnRequest) []byte {
 	operations := r.GetSuccess()
 	if len(operations) == 0 {

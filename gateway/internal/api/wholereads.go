@@ -14,21 +14,22 @@ import (
 	"troupe/proto"
 )
 
-// keyValueBytesMin is the least that a key with its revisions takes in a response.
+// keyValueBytesMin is the fewest bytes that a key with its revisions takes in a response.
 const keyValueBytesMin = 10
 
-// errNoMemory ends a read that must wait for memory and start again.
+// errNoMemory aborts a read that must wait for memory and then start again.
 var errNoMemory = errors.New("gateway: the read does not fit into memory now")
 
-// readGrowing is readWhole for a read of values. It reserves memory as the store loads them. With several, as in a
-// sorted range or a transaction, the finished response could be larger than the process.
+// readGrowing is like readWhole, for a read that loads values. It reserves memory step by step while the store loads
+// the values. several is true if the read may load many values, as a sorted range or a transaction does. Reserving only
+// for the finished response would be too late then, because that response could exceed the process's memory.
 func (s *Server) readGrowing(ctx context.Context, several bool, read func(context.Context) (*proto.Result, error)) (
 	*wire.Response, error) {
 	return s.readHolding(ctx, several, func() {}, read)
 }
 
-// readHolding is readGrowing for a caller that holds other memory. letGo releases that before a wait, because calls
-// that hold while they wait could wait for each other.
+// readHolding is like readGrowing, for a caller that also holds other memory. It calls letGo to release that memory
+// before it waits. Calls that hold memory while they wait for more could deadlock.
 func (s *Server) readHolding(ctx context.Context, several bool, letGo func(),
 	read func(context.Context) (*proto.Result, error)) (*wire.Response, error) {
 	reserver := s.cfg.Admission.Reserver(ctx, admission.Response)
@@ -70,9 +71,10 @@ func (s *Server) readHolding(ctx context.Context, several bool, letGo func(),
 	}
 }
 
-// writeReturningValues is write for a request whose response may have many values. Once applied it must be answered,
-// whatever memory is left. So it first waits for a guess of that size. Clients that do not read then cannot pile
-// up more.
+// writeReturningValues is like write, for a request whose response may contain many values. Once the write is applied,
+// its response must be sent however little memory is left. So writeReturningValues waits for memory for the estimated
+// size of the response before it proposes the write. Clients that do not read their responses then cannot pile up more
+// of them.
 func (s *Server) writeReturningValues(ctx context.Context, r *pb.InternalRaftRequest) (*wire.Response, error) {
 	values, err := s.cfg.Guard.ValuesReturned(ctx, r)
 	if err != nil {
@@ -94,7 +96,8 @@ func (s *Server) writeReturningValues(ctx context.Context, r *pb.InternalRaftReq
 	if err != nil {
 		return nil, err
 	}
-	if mean := int64(result.Body.Len()) / values; mean >= keyValueBytesMin { // otherwise another branch has run
+	// A smaller mean shows that another branch of the transaction has run, so it says nothing about the size of keys.
+	if mean := int64(result.Body.Len()) / values; mean >= keyValueBytesMin {
 		s.noteKeyBytes(values, mean)
 	}
 	out := s.response(result)
