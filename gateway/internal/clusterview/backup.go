@@ -6,27 +6,28 @@ import (
 	"troupe/proto/backuphealth"
 )
 
-// Backup is the state of the continuous backup. It is no part of Problems, because the cluster serves without it.
+// Backup is the state of the continuous backup. Its faults are not listed in View.Problems, because the cluster can
+// serve without a backup.
 type Backup struct {
-	// Revision and AgeSeconds are those of the newest restorable moment, and nil while there is none.
+	// Revision and AgeSeconds describe the newest restore point. Both are nil while there is none.
 	Revision   *int64   `json:"revision"`
 	AgeSeconds *float64 `json:"age_seconds"`
 	Writer     *string  `json:"writer"`
 	Stale      bool     `json:"stale"`
-	// Incomplete says that moments are gone which were restorable.
+	// Incomplete is true if restore points that once existed have disappeared from the backup.
 	Incomplete bool `json:"incomplete,omitempty"`
-	// Failing names the members whose latest attempt failed.
+	// Failing names the members whose latest attempt to write the backup has failed.
 	Failing []string `json:"failing"`
 	// CheckAgeSeconds is the time since the backup was last found complete, if that is known.
 	CheckAgeSeconds float64 `json:"check_age_seconds,omitempty"`
-	// Line says all that in words.
+	// Line summarizes the fields above as one line of text.
 	Line string `json:"-"`
 }
 
 // Warns reports whether the backup needs attention.
 func (b *Backup) Warns() bool { return b.Stale || b.Incomplete || len(b.Failing) > 0 }
 
-// describeBackup returns nil if no member that answered has --backup-url.
+// describeBackup summarizes the members' backup reports. It returns nil if no member that responded has --backup-url.
 func describeBackup(responses []*response) *Backup {
 	var members []backuphealth.Member
 	for _, a := range responses {

@@ -8,10 +8,10 @@ import (
 	"troupe/raftactor/transport/peerapi"
 )
 
-// trendAgeMax is the greatest age of a sample from which a member's progress is judged.
+// trendAgeMax is the maximum age of an earlier sample that is used to decide whether a member is catching up.
 const trendAgeMax = 10 * time.Second
 
-// condition says why a member that answers does not serve its clients, or is empty.
+// condition returns the reason why a reachable member does not serve its clients, or "" if there is none.
 func condition(s peerapi.Status) string {
 	switch {
 	case s.Damaged:
@@ -28,8 +28,9 @@ func condition(s peerapi.Status) string {
 
 func (m *Member) lags() bool { return m.Lag != nil && *m.Lag > lagMax }
 
-// gainsSince reports whether a member in trouble lags less than in an earlier view, which may be nil. A lag alone does
-// not show that it is catching up: with a slow disk or link, it may be falling further behind.
+// gainsSince reports whether a member that lags, or has a Condition, now lags less than it did in the view earlier,
+// which may be nil. The comparison is needed because a lagging member is not necessarily catching up: with a slow disk
+// or link, it may be falling further behind.
 func (m *Member) gainsSince(earlier *View, now time.Time) bool {
 	if earlier == nil || now.Sub(earlier.Time) > trendAgeMax || m.Lag == nil || !m.lags() && m.Condition == "" {
 		return false
@@ -39,7 +40,7 @@ func (m *Member) gainsSince(earlier *View, now time.Time) bool {
 	})
 }
 
-// problem is empty if the member keeps up and serves.
+// problem describes the member's lag and its Condition. It returns "" if the member keeps up and serves its clients.
 func (m *Member) problem() (text string) {
 	switch {
 	case m.lags() && m.Condition != "":

@@ -27,7 +27,8 @@ type Edge struct {
 	State    LinkState
 }
 
-// Graph returns the diagram of the links, or nil if there are none or too many to read.
+// Graph returns a diagram of the links between the members. It returns nil if there is only one member, or if there are
+// too many for a readable diagram.
 func (v *View) Graph() *Graph {
 	n := len(v.Members)
 	if n < 2 || n > graphMembersMax {
@@ -37,7 +38,8 @@ func (v *View) Graph() *Graph {
 	for i := range v.Members {
 		sin, cos := math.Sincos(2 * math.Pi * float64(i) / float64(n))
 		node := Node{Member: &v.Members[i], Label: v.Members[i].Name, X: int(graphRadius * sin), Y: int(-graphRadius * cos)}
-		if name := []rune(node.Name); len(name) > labelRunesMax { // names often differ only at the end
+		// Keep both ends, because names often differ only at the end.
+		if name := []rune(node.Name); len(name) > labelRunesMax {
 			node.Label = string(name[:labelRunesMax/2]) + "…" + string(name[len(name)-labelRunesMax/2+1:])
 		}
 		node.LabelY = node.Y + 38

@@ -9,14 +9,15 @@ import (
 	"troupe/proto/loadreport"
 )
 
-// MemberLoad is a member's load, or why it is unknown.
+// MemberLoad holds a member's load report, or the error that prevented getting it.
 type MemberLoad struct {
 	Name   string
 	Report loadreport.Report
 	Err    error
 }
 
-// OtherLoads asks all members but the local one who loads them.
+// OtherLoads fetches the load report from every member except local. A report shows which clients cause the member's
+// load.
 func (s *Sampler) OtherLoads(local proto.MemberID) (loads []*MemberLoad) {
 	membership := s.source.Membership()
 	if membership == nil {

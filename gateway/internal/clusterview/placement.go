@@ -6,12 +6,13 @@ import (
 	"troupe/proto"
 )
 
-// Placement says whether the leader is where it should be, by its own judgement.
+// Placement describes whether the leader is the voter that should lead, as the leader itself has determined.
 type Placement struct {
 	Leader string `json:"leader"`
-	// Preferred is the name of the voter that should lead. It is the leader's if that knows no better one.
+	// Preferred is the name of the voter that should lead. It equals Leader if the leader knows of no better voter.
 	Preferred string `json:"preferred"`
-	// Reason and Blocker are empty if the leader is preferred.
+	// Reason is why Preferred should lead, and Blocker is what prevents the transfer. Both are empty if the leader itself
+	// is preferred.
 	Reason       string `json:"reason"`
 	Blocker      string `json:"obstacle"`
 	PauseSeconds int    `json:"pause_seconds"`
@@ -29,7 +30,8 @@ var blockers = map[proto.PlacementBlocker]string{
 	proto.BlockerObserving:   "leadership moves there if that stays so for a few seconds",
 }
 
-// describePlacement returns nil unless the leader has reported, and either prefers another voter or priorities differ.
+// describePlacement returns the Placement from the leader's report. It returns nil if the leader has not reported. It
+// also returns nil if the leader prefers no other voter, and all voters have the same priority.
 func describePlacement(responses []*response, health Health) *Placement {
 	var leader *response
 	names, priorities := map[proto.MemberID]string{}, map[int]bool{}

@@ -6,17 +6,19 @@ import (
 	"troupe/proto"
 )
 
-// quorumState is what a member knows of the quorum. Its own read can fail while the cluster works: its disk is stalled,
-// or only its link to the leader is down.
+// quorumState is what the local member can tell about the cluster's quorum. A failed read does not prove that the
+// quorum is lost: the member's own disk may be stalled, or only its link to the leader may be down.
 type quorumState int
 
 const (
 	quorumMissing quorumState = iota
-	// quorumConfirmed means that a majority has just answered this member's read.
+	// quorumConfirmed means that a majority has just confirmed this member's linearizable read.
 	quorumConfirmed
-	// quorumOfOthers means that the read has failed, but a peer's have not.
+	// quorumOfOthers means that this member's read has failed, but a peer reports that a majority has recently confirmed
+	// its leader.
 	quorumOfOthers
-	// quorumUnknown means that its stalled disk explains the failure, and that no peer tells, as etcd does not.
+	// quorumUnknown means that this member's read has failed, that its stalled disk can explain the failure, and that no
+	// peer reports a confirmed leader. Peers that run etcd never report that.
 	quorumUnknown
 )
 
@@ -47,7 +49,8 @@ func (v *View) assessQuorum(responses []*response, health Health) quorumState {
 	return quorumMissing
 }
 
-// leaderCommit returns the leader's commit index, or 0. Without a quorum, the real leader may be far ahead.
+// leaderCommit returns the leader's commit index, or 0 if no leader is confirmed by a quorum. The index of an
+// unconfirmed leader is not used, because the real leader may be far ahead of it.
 func (v *View) leaderCommit(responses []*response, health Health) proto.Index {
 	i := slices.IndexFunc(responses, func(a *response) bool {
 		if health.Quorum {

@@ -1,5 +1,5 @@
-// Package clusterview collects what /debug/cluster shows. It asks every member for its status and combines the answers.
-// It needs no quorum, and reports as unknown what no answer says.
+// Package clusterview collects the data for the /debug/cluster page. It asks every member for its status, and combines
+// the responses. It needs no quorum, and reports a value as unknown if no response contains it.
 package clusterview
 
 import (
@@ -18,40 +18,44 @@ import (
 const (
 	// sampleLifetime is the least time between the end of a sample and the start of the next.
 	sampleLifetime = time.Second
-	// askTimeout bounds the wait for a member's status, and again for its metrics. A new TLS connection and a request
-	// take three round trips.
+	// askTimeout limits the wait for a member's status, and separately the wait for its metrics. It must cover three round
+	// trips, for a new TLS connection and a request.
 	askTimeout = 2500 * time.Millisecond
-	// Problems waits for a new sample for problemsWait, and then falls back on one that is at most problemsAgeMax old.
+	// Sampler.Problems waits up to problemsWait for a new sample. It then falls back to the previous sample, if that is at
+	// most problemsAgeMax old.
 	problemsWait   = 250 * time.Millisecond
 	problemsAgeMax = 10 * time.Second
-	// catchUpTime is what a member gets to make up for its lag. In a busy cluster, any can lag for a moment.
+	// catchUpTime is how long a lagging member gets to catch up before it is asked again. In a busy cluster, any member
+	// can lag briefly.
 	catchUpTime = 500 * time.Millisecond
-	// membersMax bounds the members that are asked and shown, urlsMax the URLs of each.
+	// membersMax limits the number of members that are queried and shown. urlsMax limits the number of URLs for each
+	// member.
 	membersMax = 32
 	urlsMax    = 4
 )
 
 // Health is the local member's view of the cluster.
 type Health struct {
-	// Quorum says that a majority has just confirmed Leader.
+	// Quorum is true if a majority has just confirmed Leader.
 	Quorum bool
 	Leader proto.MemberID
 	// Alarms are the types of alarm that each member has raised.
 	Alarms map[proto.MemberID][]string
 }
 
-// Source is what a Sampler needs of the local member.
+// Source gives a Sampler access to the local member and its peers.
 type Source struct {
 	Cluster proto.ClusterID
 	Peers   *peerapi.Client
 	Local   peerapi.Reporter
 	// Membership may return nil while the member starts.
 	Membership func() *proto.Membership
-	// Health may wait for a bounded time.
+	// Health returns the local member's view of the cluster. It may block for a limited time.
 	Health func() Health
 }
 
-// Sampler shares samples between callers, so that the load on the peers does not depend on their number.
+// Sampler takes samples of the cluster's state and shares them between callers, so that the load on the peers does not
+// grow with the number of callers.
 type Sampler struct {
 	source   Source
 	lifetime context.Context
@@ -61,7 +65,8 @@ type Sampler struct {
 	last    atomic.Pointer[View]
 }
 
-// NewSampler returns a Sampler whose requests end with ctx. Nothing of a viewer's request reaches the peers.
+// NewSampler returns a Sampler whose requests to peers end with ctx. These requests are independent of the HTTP request
+// that triggers a sample, so no part of that request reaches the peers.
 func NewSampler(ctx context.Context, source Source) *Sampler {
 	return &Sampler{source: source, lifetime: ctx}
 }
@@ -77,7 +82,8 @@ func (s *Sampler) View() *View {
 	return s.last.Load()
 }
 
-// Problems returns those of a recent sample, for a page that must not wait for a silent member.
+// Problems returns View.Problems from a recent sample. It waits only briefly, and is for pages that must not be delayed
+// by an unresponsive member.
 func (s *Sampler) Problems() []string {
 	sampled := make(chan *View, 1)
 	go func() { sampled <- s.View() }()
@@ -92,7 +98,8 @@ func (s *Sampler) Problems() []string {
 	return []string{"Not all members have answered yet"}
 }
 
-// response is the result of asking one member. A reachable member has an error if its status is incomplete.
+// response is the result of querying one member. If reachable is true and err is set, the member responded, but its
+// status is incomplete.
 type response struct {
 	member    proto.Member
 	status    peerapi.Status
@@ -129,7 +136,9 @@ func (s *Source) sample(ctx context.Context, earlier *View) *View {
 	return v
 }
 
-// askLaggardsAgain updates only their applied index, so that it is compared with the earlier commit index.
+// askLaggardsAgain queries the lagging members a second time, after catchUpTime. It updates only their applied index,
+// which is then compared with the leader's earlier commit index. A member that lagged only briefly is therefore not
+// reported.
 func (s *Source) askLaggardsAgain(ctx context.Context, responses []*response, commit proto.Index, local proto.MemberID,
 ) {
 	var asking sync.WaitGroup
@@ -168,7 +177,8 @@ func (s *Source) ask(ctx context.Context, a *response) {
 	a.status.Versions = versions
 }
 
-// tryURLs returns the first answer or the last error. Each URL gets an equal share of the time.
+// tryURLs calls ask for each URL in turn, and returns the first successful response or the last error. Each URL gets an
+// equal share of askTimeout.
 func tryURLs[A peerapi.Status | loadreport.Report](ctx context.Context, urls []string,
 	ask func(context.Context, string) (A, error)) (status A, err error) {
 	urls, err = urls[:min(len(urls), urlsMax)], errors.New("no URL is known")

@@ -16,32 +16,32 @@ type View struct {
 	ClusterID string    `json:"cluster_id"`
 	MemberID  string    `json:"member_id"`
 	Healthy   bool      `json:"healthy"`
-	// Problems has the most serious one first.
+	// Problems lists the cluster's problems, the most serious first.
 	Problems        []string `json:"problems"`
 	Quorum          bool     `json:"quorum"`
 	Voters          int      `json:"voters"`
 	VotersReachable int      `json:"voters_reachable"`
-	// Members is sorted by name. Omitted counts those beyond the limit.
+	// Members is sorted by name. Omitted counts the members that are left out because of membersMax.
 	Members []Member `json:"members"`
 	Omitted int      `json:"members_omitted"`
-	// Backup is nil unless a member that answered has --backup-url.
+	// Backup is nil unless a member that responded has --backup-url.
 	Backup *Backup `json:"continuous_backup"`
-	// Placement is nil unless priorities differ, or the leader knows a better voter.
+	// Placement is nil unless the voters' leader priorities differ, or the leader prefers another voter.
 	Placement *Placement `json:"leader_placement"`
 
 	quorum quorumState
 }
 
-// Member is one member of a View. Nil means unknown.
+// Member is one member of a View. A nil field means that the value is unknown.
 type Member struct {
 	ID string `json:"id"`
-	// Name is the ID until the member has started.
+	// Name is the member's name, or its ID if the member has not started yet.
 	Name      string   `json:"name"`
 	PeerURLs  []string `json:"peer_urls"`
 	Reachable bool     `json:"reachable"`
-	// Error says why values are unknown.
+	// Error is the reason why some of the member's values are unknown.
 	Error string `json:"error"`
-	// Role is leader, follower, learner, or voter if it is not known to lead or follow.
+	// Role is "leader", "follower" or "learner". It is "voter" for a voter that is not known to lead or to follow.
 	Role        string  `json:"role"`
 	LearnerRole *string `json:"learner_role"`
 	Version     *string `json:"version"`
@@ -58,13 +58,13 @@ type Member struct {
 	Alarms      []string     `json:"alarms"`
 	Links       []Link       `json:"links"`
 
-	// Condition says why the member serves no clients, and is usually empty.
+	// Condition is the reason why the member serves no clients. It is usually empty.
 	Condition string `json:"condition"`
-	// CatchingUp says that it has a condition or a large lag, and that its lag has just been seen to shrink.
+	// CatchingUp is true if the member has a Condition or a large lag, and its lag has shrunk since the previous sample.
 	CatchingUp bool `json:"catching_up"`
 }
 
-// Link is a member's connection to a peer, by its own report.
+// Link is a member's connection to a peer, as the member itself reports it.
 type Link struct {
 	ID    string    `json:"id"`
 	Name  string    `json:"name"`
@@ -166,7 +166,7 @@ func (a *response) links(all []*response) []Link {
 	return links
 }
 
-// known returns nil for the zero value.
+// known returns a pointer to value, or nil (meaning unknown) if value is the zero value.
 func known[T comparable](value T) *T {
 	var zero T
 	if value == zero {
@@ -175,8 +175,9 @@ func known[T comparable](value T) *T {
 	return &value
 }
 
-// between combines what the two ends of a link report. The local member's failed request counts too, because the
-// transport takes seconds to notice silence.
+// between returns the state of the link between a and b, combined from the reports of both ends. A failed status
+// request from the local member also marks the link as down, because the raft transport takes seconds to notice an
+// unresponsive peer.
 func (v *View) between(a, b *Member) LinkState {
 	if a.ID == v.MemberID && !b.Reachable || b.ID == v.MemberID && !a.Reachable {
 		return linkDown
@@ -208,7 +209,7 @@ func (v *View) problems(health Health) []string {
 			others = append(others, m.Name+" gets no answer from the leader")
 		}
 	}
-	for _, raised := range health.Alarms { // includes those of removed members
+	for _, raised := range health.Alarms { // includes the alarms of removed members
 		for _, alarm := range raised {
 			alarms = append(alarms, "Alarm "+alarm+" is raised")
 		}
