@@ -1,9 +1,10 @@
 // Package concurrency implements the Lock and Election services on top of the KV, Lease and Watch services.
 //
-// Both are queues: each waiter has a key under a common prefix, and the key that was created first holds the lock or
-// leads. The layout is that of clientv3's concurrency package (name, slash, lease in lower-case hex), so both kinds of
-// client can share a queue. A key ends with its lease.
+// Both services are queues. Each waiter has a key under a common prefix, and the waiter whose key was created first
+// holds the lock or is the leader. A key is deleted when its lease ends. The key is the name, a slash, and the lease ID
+// in lower-case hex. clientv3's concurrency package uses the same layout, so its clients can share a queue with the
+// clients of these services.
 //
-// Package lockqueue decides the steps of Lock and Campaign, and this one executes them. A waiter watches only the key
-// just ahead and its own, so one release wakes one waiter.
+// Package lockqueue decides the steps of Lock and Campaign, and this package executes them. A waiter watches only its
+// own key and the key just ahead of it, so one release wakes one waiter.
 package concurrency

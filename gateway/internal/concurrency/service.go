@@ -15,12 +15,13 @@ import (
 )
 
 const (
-	// placeLeaseTTL is the time to live of the lease that a client gets for a lock or an election if it brings none;
-	// etcd's. Nobody renews it.
+	// placeLeaseTTL is the TTL of the lease that is granted for a Lock or Campaign request without a lease. It is the same
+	// as in etcd. Nobody renews that lease.
 	placeLeaseTTL = 60 * time.Second
 )
 
-// Handlers are the ordinary handlers, with all their checks.
+// Handlers are the gateway's regular KV and Lease handlers. Calling them applies all the checks of a client's own
+// request.
 type Handlers interface {
 	Range(context.Context, *pb.RangeRequest) (*wire.Response, error)
 	DeleteRange(context.Context, *pb.DeleteRangeRequest) (*wire.Response, error)
@@ -31,17 +32,18 @@ type Handlers interface {
 	Respond(ctx context.Context, revision proto.Revision, body []byte) (*wire.Response, error)
 }
 
-// Service has the methods of both services.
+// Service implements the methods of the Lock and Election services.
 type Service struct {
 	Handlers Handlers
 	Guard    *guard.Guard
-	// Lifetime ends all waits.
+	// Lifetime is a context that ends all waiting calls when it is canceled.
 	Lifetime context.Context
-	// EndWhenBehind ends a wait whose client is sent elsewhere, because this member would no longer see its turn come.
+	// EndWhenBehind ends a waiting call if this member falls behind the cluster and redirects the client. Such a member
+	// would not notice when the waiter's turn comes.
 	EndWhenBehind func(context.Context, context.CancelCauseFunc) (stop func() bool)
 	Log           zerolog.Logger
 
-	// cleanupBytes is what the cleanups hold that have outlived their handlers.
+	// cleanupBytes is the estimated memory of the cleanups that are still running after their handlers have returned.
 	cleanupBytes atomic.Int64
 }
 

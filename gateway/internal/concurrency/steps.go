@@ -19,14 +19,16 @@ import (
 )
 
 const (
-	// Cleanups that go on after their handlers may hold cleanupBytesMax together. Each counts as cleanupBytes, for its
-	// goroutine and context, plus nameCopies times the name and the value.
+	// cleanupBytesMax limits the total memory of the cleanups that keep running after their handlers have returned. Each
+	// cleanup counts as cleanupBytes, for its goroutine and context, plus nameCopies times the size of the request's name
+	// and value.
 	cleanupBytesMax = 16 << 20
 	cleanupBytes    = 16 << 10
 	nameCopies      = 12
 )
 
-// run executes the steps of a Lock or Campaign up to its answer. size is that of its name and value.
+// run executes the steps of a Lock or Campaign call until the response is known, and starts any cleanup that must
+// follow. size is the total length of the request's name and value.
 func (s *Service) run(ctx context.Context, call *lockqueue.Call, size int) (*proto.CampaignResponse, error) {
 	ctx = guard.KeepUser(ctx)
 	step := call.Next(lockqueue.Result{})
@@ -41,7 +43,8 @@ func (s *Service) run(ctx context.Context, call *lockqueue.Call, size int) (*pro
 	return step.Owner, rpcerr.WithoutCode(step.Err)
 }
 
-// detach lets a cleanup go on beside the answer. If too many do so already, the answer waits for it.
+// detach runs the remaining cleanup steps of a call in the background, so that the response need not wait for them. If
+// the background cleanups would exceed cleanupBytesMax, it runs the steps synchronously instead.
 func (s *Service) detach(ctx context.Context, call *lockqueue.Call, step lockqueue.Step, cost int64) {
 	ctx = context.WithoutCancel(ctx)
 	if s.cleanupBytes.Add(cost) > cleanupBytesMax {
@@ -55,7 +58,8 @@ func (s *Service) detach(ctx context.Context, call *lockqueue.Call, step lockque
 	}()
 }
 
-// cleanUp executes the steps that follow the answer, while the member runs.
+// cleanUp executes the steps of a call that remain after its response. It gives up if the member stops while it waits
+// for a step.
 func (s *Service) cleanUp(ctx context.Context, call *lockqueue.Call, step lockqueue.Step) {
 	for step.Action != lockqueue.Done {
 		if step.Delay > 0 {
@@ -96,7 +100,7 @@ func (s *Service) execute(ctx context.Context, step lockqueue.Step) (r lockqueue
 	return r
 }
 
-// grant grants a lease for a client that brought none. Nobody will renew it.
+// grant grants a lease for a request that has none. Nobody will renew that lease.
 func (s *Service) grant(ctx context.Context) (int64, error) {
 	out := new(pb.LeaseGrantResponse)
 	err := decoded(out)(s.Handlers.LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: int64(placeLeaseTTL / time.Second)}))
@@ -111,7 +115,7 @@ func (s *Service) findLease(ctx context.Context, lease int64) error {
 	return err
 }
 
-// revoke ends a lease that was granted here, also if the caller has left.
+// revoke revokes a lease that grant has created. It does so even if the caller's context has ended.
 func (s *Service) revoke(ctx context.Context, lease int64) error {
 	err := decoded(new(pb.LeaseRevokeResponse))(s.Handlers.LeaseRevoke(context.WithoutCancel(ctx),
 		&pb.LeaseRevokeRequest{ID: lease}))
@@ -125,8 +129,8 @@ func (s *Service) noteCleanup(err error) {
 	}
 }
 
-// awaitEvent waits until one of the watches has an event, or may have missed one. It fails when the call ends, the
-// member drains, or the client is sent elsewhere.
+// awaitEvent waits until one of the watches has an event, or may have missed one. It fails if the call ends, the member
+// drains, or the client is redirected to another member.
 func (s *Service) awaitEvent(ctx context.Context, watches []*pb.WatchCreateRequest) error {
 	defer telemetry.CallOf(ctx).Rest()
 	waiting, end := context.WithCancelCause(ctx)
