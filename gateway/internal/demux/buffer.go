@@ -5,7 +5,8 @@ import (
 	"sync"
 )
 
-// spare holds unused memory. gRPC's default pool would clear it on every use.
+// spare is the pool of unused buffers. gRPC's default pool is not used, because it would clear each buffer on every
+// use.
 var spare = new(bytePool)
 
 // bytePool is a mem.BufferPool whose buffers grow to the sizes that are asked for.
@@ -54,7 +55,8 @@ func (b *buffer) drop(n int) {
 	}
 }
 
-// consume offers the queued bytes and p to use, and keeps what that has not taken. It copies p only if it must.
+// consume calls use with the queued bytes followed by p. use returns how many bytes it has consumed, and the rest stays
+// queued. If the queue is empty, only the unconsumed part of p is copied.
 func (b *buffer) consume(p []byte, use func([]byte) (int, error)) error {
 	if len(b.data) == 0 {
 		n, err := use(p)

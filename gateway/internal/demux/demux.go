@@ -20,45 +20,48 @@ type Conn interface {
 
 // Config describes the two servers.
 type Config struct {
-	// GRPCFirst says that the first server is the gRPC server.
+	// GRPCFirst is true if the gRPC server is the first server, which gets the connection from the start.
 	GRPCFirst bool
 	// IsGRPC reports whether a request with these header fields is a gRPC call.
 	IsGRPC func([]hpack.HeaderField) bool
-	// ServeSecond hands a connection to the second server, and reports whether that took it. It is called at most once.
+	// ServeSecond hands a connection to the second server, and reports whether the server has taken it. It is called at
+	// most once.
 	ServeSecond func(Conn) bool
 }
 
-// shared is the state of the client's connection.
+// shared is the state of the client's connection, which the sides of both servers share.
 type shared struct {
 	cfg                       Config
 	client                    Conn
 	grpc, http, first, second *side
 
-	// These belong to the goroutine that reads: the first server's until the split, and then distribute.
+	// Only the reading goroutine uses these two fields. Before the second server starts (the split), that is the first
+	// server's goroutine. Afterwards it is distribute.
 	partial  buffer
 	requests decoder
 
-	writing sync.Mutex // held from translating frames until they are written; taken before mu
+	writing sync.Mutex // held while frames are translated and written; lock it before mu
 
 	mu           sync.Mutex
 	changed      sync.Cond
 	split        bool
-	err          error            // ends reads, and waits for the window
-	streams      map[uint32]*side // those that are open
+	err          error            // once set, ends all reads and all waits for the window
+	streams      map[uint32]*side // the server of each open stream
 	lastStream   uint32
-	window       int64  // what the client accepts on the connection
+	window       int64  // the client's remaining connection window
 	streamWindow uint32 // the client's SETTINGS_INITIAL_WINDOW_SIZE
-	shrunk       bool   // by SETTINGS that are not acknowledged yet
-	starved      int    // servers that wait because too much is held
-	unacked      int    // SETTINGS of the client
+	shrunk       bool   // the client has lowered streamWindow, and is still owed the ack
+	starved      int    // the number of servers waiting in awaitSpace
+	unacked      int    // the client's SETTINGS frames not yet acknowledged
 	goneAway     bool
-	goAwayStream uint32 // the last stream named in a GOAWAY, which must not grow
-	control      buffer // frames for the client that no server has written
+	goAwayStream uint32 // the last stream ID sent in a GOAWAY; a later GOAWAY must not raise it
+	control      buffer // frames for the client that this package has generated itself
 	held         heldStreams
-	releasing    bool // writeOwn is writing
+	releasing    bool // true while writeOwn is writing
 }
 
-// New returns the first server's connection. The client's preface must have been read from client, and nothing else.
+// New returns the connection to hand to the first server. The caller must have read the HTTP/2 preface from client, and
+// nothing more.
 func New(client Conn, cfg Config) Conn {
 	c := &shared{cfg: cfg, client: client, requests: decoder{bounded: true}, streams: make(map[uint32]*side),
 		window: windowInitial, streamWindow: windowInitial, goAwayStream: streamIDMax}
@@ -79,23 +82,23 @@ func (c *shared) fail(err error) {
 	c.changed.Broadcast()
 }
 
-// side is the connection of one server.
+// side is the net.Conn that one of the two servers uses.
 type side struct {
-	net.Conn // the client's, for its addresses
+	net.Conn // the client's connection, embedded for its addresses
 	shared   *shared
 
-	// These belong to the goroutine that writes.
+	// Only the server's writing goroutine uses these two fields.
 	partial   buffer
 	responses decoder
 
-	// shared.mu guards the rest.
+	// shared.mu guards the remaining fields.
 	inbox    buffer
 	open     bool
-	draining bool   // takes no new streams, and may close without ending the connection
-	window   int64  // the client's connection window, as this server knows it
-	held     int64  // DATA that it has written, and that waits for window
-	withheld uint32 // credit that this server grants at its start, and the first has granted already
-	unacked  int    // SETTINGS in its inbox
+	draining bool   // the server takes no new streams, and may close without ending the connection
+	window   int64  // the client's connection window, as this server has been told it
+	held     int64  // DATA bytes that this server has written, and that wait for the client's window
+	withheld uint32 // initial window credit of this server to drop, as the first server granted it already
+	unacked  int    // SETTINGS frames from the client that this server has not acknowledged
 }
 
 // Read implements net.Conn.
@@ -127,8 +130,9 @@ func (s *side) ReadOnReady(size int, pool mem.BufferPool) (*[]byte, int, error) 
 	return b, s.take(*b), nil
 }
 
-// await waits until the inbox has input. Before the split it reads from the client itself, and may then return the
-// pool's buffer for reuse. The caller holds mu.
+// await waits until the side's inbox has input. While only one server uses the connection, await reads from the client
+// itself. It may then return the buffer that it took from pool, which the caller can reuse or must put back. The caller
+// holds mu.
 func (s *side) await(size int, pool mem.BufferPool) (*[]byte, error) {
 	c := s.shared
 	for len(s.inbox.data) == 0 {
@@ -165,8 +169,11 @@ func (s *side) take(p []byte) int {
 	return n
 }
 
-// Close implements net.Conn. It closes the client's connection, unless this server has drained and the other has not.
-// A server that has drained takes its responses for sent, so Close waits for those that are held.
+// Close implements net.Conn. It also closes the client's connection, unless this server has drained gracefully and the
+// other server is still open.
+//
+// A server that has drained assumes that all its responses have been sent. So Close first waits for any of its frames
+// that are still held back by flow control.
 func (s *side) Close() error {
 	c := s.shared
 	c.mu.Lock()
@@ -199,7 +206,8 @@ func (s *side) SetWriteDeadline(t time.Time) error {
 	return s.setDeadline(net.Conn.SetWriteDeadline, t)
 }
 
-// setDeadline does nothing after the split, when a deadline would also end the streams of the other server.
+// setDeadline sets a deadline on the client's connection. It does nothing once both servers share the connection,
+// because the deadline would also end the streams of the other server.
 func (s *side) setDeadline(set func(net.Conn, time.Time) error, t time.Time) error {
 	s.shared.mu.Lock()
 	defer s.shared.mu.Unlock()

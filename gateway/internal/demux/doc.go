@@ -2,20 +2,22 @@
 // the requests of all their clients over the same connection.
 //
 // The usual way is to give the connection to net/http, which passes gRPC calls to grpc.Server.ServeHTTP. That is much
-// slower than grpc-go's own transport and reads requests without flow control, and nothing in a handshake reliably
-// tells a proxy from a gRPC client. So each server gets a net.Conn of its own here, which carries only its streams.
+// slower than grpc-go's own transport, and reads requests without flow control. It cannot be limited to proxies either,
+// because nothing in a handshake reliably distinguishes a proxy from a gRPC client. So this package gives each server
+// its own net.Conn, which carries only that server's streams.
 //
-// A connection starts with one server. Its bytes pass unchanged and on that server's goroutines; the package only
-// follows the state that belongs to the whole connection. The first request of the other kind splits the connection:
-// the second server starts, a goroutine distributes the client's frames, and that state is translated.
-//
+// A connection starts with one server. Bytes pass unchanged, on that server's goroutines, and the package only tracks
+// the state that belongs to the whole connection. The first request of the other kind "splits" the connection: the
+// second server starts, a goroutine distributes the client's frames to both servers, and the connection-wide state is
+// translated as follows.
 //   - Stream IDs stay as they are, because HTTP/2 allows gaps.
-//   - Headers are decoded with their sender's HPACK table, and sent on as literals, which need none.
-//   - Each server is told the client's connection window, up to creditBytes. Dividing it would leave window with an
-//     idle server, and a client sends no more until enough is used. DATA that exceeds the window is held, with the
-//     later frames of its stream. All other frames pass.
+//   - Headers are decoded with their sender's HPACK table, and forwarded as literals, which need no table.
+//   - Each server is told the client's whole connection window, up to creditBytes. Dividing the window between the
+//     servers would leave a part with an idle server, and a client grants no more until enough has been used. DATA that
+//     exceeds the real window is held back, together with the later frames of its stream. All other frames pass.
 //   - The client sees only the first server's SETTINGS. Both servers must therefore use FrameBytesMax, WindowBytes and
-//     the same limit on streams. The client's SETTINGS are acknowledged once both have applied them.
-//   - A GOAWAY names no last stream, because the client would repeat later requests that the other server has run.
-//     The streams that its sender will not serve are refused one by one.
+//     the same limit on streams. The client's SETTINGS are acknowledged once both servers have applied them.
+//   - A GOAWAY from one server is forwarded without that server's last stream ID. Otherwise the client would repeat
+//     later requests that the other server has already run. Instead, the streams that the sender of the GOAWAY will not
+//     serve are refused one by one.
 package demux

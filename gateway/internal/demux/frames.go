@@ -21,7 +21,8 @@ var (
 	errTooLarge  = errors.New("demux: HTTP/2 frame or header is too large")
 )
 
-// frame is an encoded frame. A HEADERS frame includes its CONTINUATION frames, since nothing may come between them.
+// frame is an encoded HTTP/2 frame. A HEADERS frame includes its CONTINUATION frames, because no other frame may come
+// between them.
 type frame []byte
 
 func (f frame) length() int                { return int(f[0])<<16 | int(f[1])<<8 | int(f[2]) }
@@ -36,7 +37,8 @@ func (f frame) endsStream() bool {
 
 func uint31(p []byte) uint32 { return binary.BigEndian.Uint32(p) & (1<<31 - 1) }
 
-// firstFrame returns the frame with which p begins, or nil if it is incomplete. A client's frames are bounded.
+// firstFrame returns the frame at the start of p, or nil if that frame is incomplete. bounded is true for frames from
+// the client, and enforces the size limits.
 func firstFrame(p []byte, bounded bool) (frame, error) {
 	for end, count := 0, 1; len(p) >= end+frameHeaderBytes; count++ {
 		f := frame(p[end:])

@@ -16,15 +16,16 @@ const (
 	priorityBytes = 5
 )
 
-// fieldsKept is the most fields for which a decoder keeps space between headers.
+// fieldsKept is the largest capacity of decoder.fields that is kept for reuse by the next header block.
 const fieldsKept = 32
 
-// decoder follows the HPACK table of one sender. It must see all of that sender's headers, in order.
+// decoder decodes the header blocks of one sender, and tracks that sender's HPACK table. It must see all of the
+// sender's header blocks, in order.
 type decoder struct {
-	bounded bool // the sender is the client
+	bounded bool // true if the sender is the client, whose headers have a size limit
 	hpack   *hpack.Decoder
-	fields  []hpack.HeaderField // of the last header
-	bytes   int                 // their size
+	fields  []hpack.HeaderField // the fields of the last header block
+	bytes   int                 // the total size of those fields
 }
 
 func (d *decoder) decode(f frame) error {
@@ -69,8 +70,11 @@ func (d *decoder) emit(field hpack.HeaderField) {
 
 func (d *decoder) tooLarge() bool { return d.bounded && d.bytes > headerBytesMax }
 
-// addHeaders adds the frames of a header with the stream and the end of original. It begins by emptying the receiver's
-// table, which also satisfies a receiver that has lowered the table's size and expects to hear of it.
+// addHeaders encodes fields as literals in HEADERS and CONTINUATION frames, with the stream ID and the END_STREAM flag
+// of original.
+//
+// The block begins with an update that sets the size of the receiver's HPACK table to 0. That also satisfies a receiver
+// which has lowered the table size in its SETTINGS, and so expects such an update.
 func (b *buffer) addHeaders(original frame, fields []hpack.HeaderField) {
 	block := append(make([]byte, 0, 1<<10), emptyTable)
 	for _, field := range fields {

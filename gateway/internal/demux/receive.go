@@ -11,8 +11,9 @@ import (
 
 var errBacklog = errors.New("demux: the client sends requests but accepts no responses")
 
-// receive reads from the client once and fills the inboxes. It returns the used buffer, or the error of the read; bad
-// input fails the connection. The caller holds mu, which is released during the read.
+// receive reads from the client once, and passes the frames to the servers' inboxes. It returns the buffer that it has
+// read into, or the error of the read. Invalid input is not returned as an error, but fails the connection. The caller
+// holds mu, which receive unlocks during the read.
 func (c *shared) receive(size int, pool mem.BufferPool) (*[]byte, error) {
 	c.mu.Unlock()
 	b, n, err := c.client.ReadOnReady(size, pool)
@@ -27,7 +28,8 @@ func (c *shared) receive(size int, pool mem.BufferPool) (*[]byte, error) {
 	return b, nil
 }
 
-// distribute starts the second server and reads for both until the connection ends.
+// distribute starts the second server, and then reads from the client on behalf of both servers until the connection
+// ends.
 func (c *shared) distribute() {
 	served := c.cfg.ServeSecond(c.second)
 	c.mu.Lock()
@@ -83,7 +85,7 @@ func (c *shared) routeAll(p []byte) (int, error) {
 	}
 }
 
-// follow updates the connection's state for a frame of the client.
+// follow updates the connection's state for a frame that the client has sent.
 func (c *shared) follow(f frame) error {
 	switch p := f.payload(); {
 	case f.kind() == http2.FrameHeaders:
@@ -123,7 +125,7 @@ func (c *shared) openStream(id uint32) {
 	}
 	c.lastStream = id
 	if id > c.goAwayStream {
-		return // the client knows that nobody serves it
+		return // an earlier GOAWAY has told the client that this stream will not be served
 	}
 	if to == c.second && !c.split {
 		c.startSplit()
@@ -135,10 +137,11 @@ func (c *shared) openStream(id uint32) {
 	}
 }
 
-// startSplit tells the second server what the client has told the first.
+// startSplit prepares the second server's side of the connection. It queues the HTTP/2 preface, and the window sizes
+// that the client has so far announced to the first server.
 func (c *shared) startSplit() {
 	c.split = true
-	_ = c.client.SetDeadline(time.Time{}) // if that fails, so does the next read
+	_ = c.client.SetDeadline(time.Time{}) // if this fails, the next read fails too
 	s := c.second
 	s.open, s.unacked = true, 1
 	s.deliver([]byte(http2.ClientPreface))

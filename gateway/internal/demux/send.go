@@ -4,7 +4,8 @@ import (
 	"golang.org/x/net/http2"
 )
 
-// Write implements net.Conn. It keeps an incomplete frame back, so that the other server's cannot get inside it.
+// Write implements net.Conn. It buffers an incomplete frame until the rest is written, so that a frame from the other
+// server cannot end up in the middle of it.
 func (s *side) Write(p []byte) (int, error) {
 	if err := s.partial.consume(p, s.sendAll); err != nil {
 		return 0, err
@@ -26,7 +27,9 @@ func (s *side) sendAll(p []byte) (int, error) {
 	}
 }
 
-// send sends or holds frames until one is incomplete, or too much is held. It returns the length of those it has taken.
+// send sends the frames in p to the client, or holds them back if flow control requires that. It stops at an incomplete
+// frame. It also stops, with starved set, once more than heldBytesMax are held. n is the length of the frames that it
+// has consumed.
 func (s *side) send(p []byte) (n int, starved bool, err error) {
 	c := s.shared
 	c.writing.Lock()
@@ -87,7 +90,8 @@ func (c *shared) write(p []byte) error {
 	return err
 }
 
-// writeOwn writes the frames that no server is writing: the package's own, and held ones for which there is window.
+// writeOwn writes the frames that no server's Write call will send: the frames that this package has generated, and
+// held frames that now fit into the client's window.
 func (c *shared) writeOwn() {
 	c.writing.Lock()
 	defer c.writing.Unlock()
@@ -97,7 +101,7 @@ func (c *shared) writeOwn() {
 	c.release(&frames)
 	c.settle(&frames)
 	c.mu.Unlock()
-	_ = c.write(frames.data) // it fails the connection
+	_ = c.write(frames.data) // on an error, write has already failed the connection
 	frames.drop(len(frames.data))
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -105,7 +109,7 @@ func (c *shared) writeOwn() {
 	c.changed.Broadcast()
 }
 
-// follow updates the connection's state for a frame that passes unchanged.
+// follow updates the connection's state for a frame that the only server has written, and that passes unchanged.
 func (s *side) follow(f frame) {
 	switch c := s.shared; {
 	case f.kind() == http2.FrameData:
@@ -122,7 +126,8 @@ func (s *side) follow(f frame) {
 
 func goAwayCode(f frame) http2.ErrCode { return http2.ErrCode(uint31(f.payload()[4:])) }
 
-// translate adds to out what the client of a split connection gets for a frame, or holds it.
+// translate handles a frame that a server has written to a split connection. It adds the frames that the client should
+// receive to out, or holds them back.
 func (s *side) translate(f frame, out *buffer) {
 	switch c, kind := s.shared, f.kind(); {
 	case kind == http2.FrameData:
@@ -135,14 +140,14 @@ func (s *side) translate(f frame, out *buffer) {
 	case kind == http2.FrameHeaders:
 		out.addHeaders(f, s.responses.fields)
 	case kind == http2.FrameRSTStream && c.held.byID[f.stream()] != nil && c.streams[f.stream()] == nil:
-		c.held.add(s, f, 0) // the response is complete, and the reset only ends the request
+		c.held.add(s, f, 0) // the response is complete and must be sent first; the reset only ends the request
 	case kind == http2.FrameRSTStream:
 		c.held.remove(f.stream())
 		out.add(f)
 	case kind == http2.FrameGoAway:
 		c.goAway(s, uint31(f.payload()), goAwayCode(f), out)
 	case kind == http2.FrameSettings && f.has(http2.FlagSettingsAck):
-		s.unacked-- // settle acknowledges
+		s.unacked-- // settle sends the acknowledgement once both servers have given theirs
 	case kind == http2.FrameSettings && s == c.second:
 	case kind == http2.FrameWindowUpdate && f.stream() == 0 && s.withheld > 0:
 		credit := uint31(f.payload())
@@ -156,7 +161,7 @@ func (s *side) translate(f frame, out *buffer) {
 	}
 }
 
-// goAway handles a server's announcement that it serves no stream after last.
+// goAway handles a GOAWAY from the server s, which will serve no stream with an ID above last.
 func (c *shared) goAway(s *side, last uint32, code http2.ErrCode, out *buffer) {
 	if !c.goneAway || code != http2.ErrCodeNo {
 		c.goneAway = true

@@ -6,26 +6,29 @@ import (
 	"golang.org/x/net/http2"
 )
 
-// heldStream is the output of a stream that waits for the client's connection window. Its first frame is DATA.
+// heldStream is the output of a stream that is held back until the client's connection window allows it. Its first
+// frame is always a DATA frame.
 type heldStream struct {
 	id     uint32
 	side   *side
-	frames []byte // translated already
-	sent   int    // of the first frame's payload
-	data   int64  // payload that has yet to be sent
+	frames []byte // already translated for the client
+	sent   int    // payload bytes of the first frame that have been sent
+	data   int64  // DATA payload bytes that remain to be sent
 	place  *list.Element
 }
 
-// heldStreams are the streams that wait. Their frames are kept here, so that a server's other frames can pass them.
+// heldStreams holds the streams that wait for the client's connection window. Buffering their frames here lets a
+// server's other frames overtake them.
 type heldStreams struct {
 	byID  map[uint32]*heldStream
-	order list.List // of *heldStream, in the order of their turns
-	bytes int       // the memory of all
+	order list.List // the *heldStream values, in the order in which they may send
+	bytes int       // the total memory of all held streams
 }
 
 func (h *heldStreams) empty() bool { return h.order.Len() == 0 }
 
-// add queues frames behind those of their stream. They contain data bytes of DATA payload.
+// add queues frames behind the frames that are already held for the same stream. data is the number of DATA payload
+// bytes in frames.
 func (h *heldStreams) add(s *side, frames []byte, data int) {
 	id := frame(frames).stream()
 	stream := h.byID[id]
@@ -43,7 +46,7 @@ func (h *heldStreams) add(s *side, frames []byte, data int) {
 	h.bytes += len(frames)
 }
 
-// remove forgets a stream, with whatever it has left.
+// remove drops a stream and all its remaining frames.
 func (h *heldStreams) remove(id uint32) {
 	stream := h.byID[id]
 	if stream == nil {
@@ -54,12 +57,13 @@ func (h *heldStreams) remove(id uint32) {
 	h.order.Remove(stream.place)
 	delete(h.byID, id)
 	if h.empty() {
-		h.byID = nil // a map never shrinks
+		h.byID = nil // free the map, because a Go map never shrinks
 	}
 }
 
-// sendData adds as much of a DATA frame to out as the window allows, from an offset in its payload. It returns how much
-// that was, and whether it was all. Neither server pads its frames.
+// sendData adds as much of the DATA frame f to out as the client's window allows, starting at the offset from in its
+// payload. n is the number of payload bytes added, and all is true if nothing remains. Padding is not handled, because
+// neither server pads its frames.
 func (c *shared) sendData(f frame, from int, out *buffer) (n int, all bool) {
 	rest := f.payload()[from:]
 	n = int(min(int64(len(rest)), c.window))
@@ -77,7 +81,8 @@ func (c *shared) sendData(f frame, from int, out *buffer) (n int, all bool) {
 func (s *side) translateData(f frame, out *buffer) {
 	c := s.shared
 	s.window -= int64(f.length())
-	if c.held.byID[f.stream()] != nil || !c.held.empty() && f.length() > 0 { // those that wait go first
+	// Queue the frame behind the held frames of its stream, or behind other streams that already wait for the window.
+	if c.held.byID[f.stream()] != nil || !c.held.empty() && f.length() > 0 {
 		c.held.add(s, f, f.length())
 	} else if n, all := c.sendData(f, 0, out); !all {
 		c.held.add(s, f, f.length()-n)
@@ -115,10 +120,13 @@ func (c *shared) release(out *buffer) {
 	}
 }
 
-// settle tells the client and the servers what follows from a change of the window or of the held frames.
+// settle is called after the window or the held frames have changed. It adds any SETTINGS acknowledgements that are due
+// to out, and grants both servers more window if possible.
 func (c *shared) settle(out *buffer) {
 	if c.shrunk && !c.held.empty() {
-		return // what is held may exceed the new stream window, so it must arrive before the acknowledgement
+		// The held frames may exceed the client's new, smaller stream window. So they must reach the client before the
+		// acknowledgement of that setting.
+		return
 	}
 	for ; c.unacked > max(c.first.owedAcks(), c.second.owedAcks()); c.unacked-- {
 		out.addFrame(http2.FrameSettings, http2.FlagSettingsAck, 0, nil)
@@ -135,7 +143,8 @@ func (s *side) owedAcks() int {
 	return s.unacked
 }
 
-// updateWindow raises the server's connection window to the client's, but with its held DATA to creditBytes at most.
+// updateWindow sends the server a WINDOW_UPDATE that raises its connection window towards the client's real window. The
+// server's window and its held DATA together never grow beyond creditBytes.
 func (s *side) updateWindow() {
 	has := s.window + s.held
 	if more := min(s.shared.window, creditBytes) - has; more > 0 && has < creditBytes/2 && s.open {
@@ -145,7 +154,7 @@ func (s *side) updateWindow() {
 	}
 }
 
-// awaitSpace waits while heldBytesMax is exceeded.
+// awaitSpace blocks while the held frames exceed heldBytesMax.
 func (c *shared) awaitSpace() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
