@@ -7,19 +7,20 @@ import (
 	"troupe/actors"
 )
 
-// Caller is whom a call counts for: a client by its name, and the connection that brought it. The name is the
-// call's user, else the common name of its certificate, else its IP address.
+// Caller identifies who is charged for a call: a client, and the connection on which the call arrived. Client is the
+// call's user name. Without a user, it is the common name of the certificate, or failing that the IP address.
 type Caller struct {
 	Client     string
 	Connection *Connection
 }
 
-// Connection is what the gates know of one connection. The zero value is ready.
+// Connection holds the gates' state for one connection. The zero value is ready to use.
 type Connection struct {
 	ranges [gateCount]estimate
 
 	mu sync.Mutex
-	// senders has an element for each client that has waited or scanned on this connection: one, unless it is a proxy's.
+	// senders has an entry for each client that has waited at a gate, or run a scan, on this connection. There is only one
+	// such client, unless the connection comes from a proxy.
 	senders map[string]*sender
 	closed  bool
 }
@@ -31,7 +32,7 @@ type sender struct {
 	queues [gateCount]*actors.FairQueue[*ticket]
 }
 
-// Close gives up the connection's accounts.
+// Close releases the connection's references to the accounts of its clients.
 func (c *Connection) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -41,12 +42,13 @@ func (c *Connection) Close() {
 	c.senders, c.closed = nil, true
 }
 
-// queue returns the caller's queue at a gate, and its client.
+// queue returns the caller's queue at the gate g, and the accounts of the caller's client. It creates both on first
+// use.
 func (who Caller) queue(g *gate) (*actors.FairQueue[*ticket], *client) {
 	c := who.Connection
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed { // the call is about to be cancelled
+	if c.closed { // the call is about to be cancelled, so a throwaway queue is enough
 		return new(actors.FairClient[*ticket]).NewQueue(), new(client)
 	}
 	s := c.senders[who.Client]
@@ -63,7 +65,8 @@ func (who Caller) queue(g *gate) (*actors.FairQueue[*ticket], *client) {
 	return s.queues[g.index], s.client
 }
 
-// clients has the accounts of each client for as long as one of its connections that has used them is open.
+// clients holds the accounts of each client by name. A client's entry exists for as long as any connection that has
+// used it is open.
 type clients struct {
 	mu     sync.Mutex
 	byName map[string]*client
@@ -72,7 +75,7 @@ type clients struct {
 type client struct {
 	connections int
 	accounts    [gateCount]actors.FairClient[*ticket]
-	// scans counts those that run or wait.
+	// scans counts the client's scans that are running or waiting.
 	scans atomic.Int64
 }
 
@@ -98,10 +101,11 @@ func (t *clients) release(name string) {
 	}
 }
 
-// estimate predicts a time, such as the cost of a connection's next range.
+// estimate predicts a duration, such as the cost of a connection's next range.
 //
-// An estimate that is too low lets many costly calls pass together, while one that is too high only delays a few. So
-// it rises at once, and falls by a quarter of the difference. After ranges of 1, 9 and 1 ms it is 1, 9 and 7 ms.
+// An estimate that is too low lets many costly calls pass together, while an estimate that is too high only delays a
+// few. So the estimate rises to a higher observation at once, but moves only a quarter of the way to a lower one. After
+// ranges that cost 1, 9 and 1 ms, it is 1, 9 and 7 ms.
 type estimate struct{ cost atomic.Int64 }
 
 func (e *estimate) get() int64 {
@@ -115,5 +119,5 @@ func (e *estimate) note(cost int64) {
 	if old := e.cost.Load(); old > cost {
 		cost = old - (old-cost+3)/4
 	}
-	e.cost.Store(cost) // losing an update to another call does no harm
+	e.cost.Store(cost) // overwriting a concurrent call's update is harmless
 }

@@ -7,15 +7,15 @@
 // gate lets in only as much work as keeps the member busy. The other puts of A wait in the gate's queue, where B's put
 // can overtake them.
 //
-// The client that has been charged least goes next, and among its connections again the one charged least. The calls of
-// one client on one connection keep their order. So that no call starves, half of the work passes in order of arrival.
-// The queue is the mailbox of the gate's actor, and actors.Fair has the details. While capacity is free and no call
-// waits, a call passes with two atomic operations and the actor sleeps.
+// The client that has been charged least goes next. Among that client's connections, the connection that has been
+// charged least goes next. The calls of one client on one connection keep their order. So that no call starves, half of
+// the work passes in order of arrival. The queue is the mailbox of the gate's actor, and actors.Fair has the details.
+// While capacity is free and no call waits, a call passes with two atomic operations and the actor sleeps.
 //
 // # Weight and cost
 //
-// A call's weight is the part of the gate's capacity that it holds until it ends. Its cost is what its client is
-// charged, and decides who goes next. The two differ because each gate protects another resource:
+// A call's weight is the part of the gate's capacity that the call holds until it ends. A call's cost is what its
+// client is charged, and decides who goes next. Weight and cost differ because each gate protects a different resource:
 //
 //	gate     calls                          weight                     capacity
 //	writes   writes of keys and leases      the store's expected time  follows the delay of writes; see window
@@ -29,7 +29,7 @@
 //
 // # Waking the actor
 //
-// A call could end just as another begins to wait, and each could miss the other. So the call that ends first frees
-// its weight and then reads the number of waiting calls. The first call that waits raises that number and then wakes
-// the actor, which reads the free capacity. In either order, the actor sees both changes.
+// One call could end just as another begins to wait, and each could miss the other. To prevent that, an ending call
+// frees its weight before it reads the number of waiting calls. The first waiting call raises that number before it
+// wakes the actor, which then reads the free capacity. Whichever call comes first, the actor sees both changes.
 package fair

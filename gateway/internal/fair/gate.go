@@ -9,25 +9,28 @@ import (
 )
 
 const (
-	// resizeInterval is how often a full window is sized anew while no write ends.
+	// resizeInterval is how often the capacity of the gate for writes is recalculated while calls wait, even if no write
+	// ends.
 	resizeInterval = time.Millisecond
 	resizeTimer    = "resize"
 )
 
-// queueBound covers the tickets of calls whose clients have left, which the memory budget no longer counts.
+// queueBound limits a gate's mailbox. The limit is needed because the tickets of calls whose clients have left stay
+// queued, and the memory pool no longer accounts for them.
 var queueBound = actors.Bound{Messages: 128 << 10, Bytes: 64 << 20}
 
-// gate is an actor, and the counters that calls share with it.
+// gate is a weighted semaphore with a fair queue. It consists of an actor, whose mailbox is the queue, and of the
+// counters that calls share with that actor.
 type gate struct {
 	name     string
 	index    int
 	capacity atomic.Int64
-	// resize is nil if the capacity is fixed.
+	// resize recalculates the capacity. It is nil if the capacity is fixed.
 	resize  func()
 	clients *clients
 	ref     actors.Ref[*ticket]
 
-	// used and passed are the weight and the number of the calls that have passed and not left.
+	// used is the total weight, and passed the number, of the calls that have passed the gate and not left yet.
 	used, passed atomic.Int64
 	// waiting counts the tickets in the mailbox.
 	waiting atomic.Int64
@@ -37,7 +40,7 @@ type gate struct {
 type ticket struct {
 	queue        *actors.FairQueue[*ticket]
 	weight, cost int64
-	// decided is set by the actor when it answers, or by the call when it gives up.
+	// decided is set by whichever comes first: the actor when it sends the result, or the call when it gives up.
 	decided atomic.Bool
 	result  chan error
 }
@@ -59,10 +62,12 @@ func (g *gate) spawn(system *actors.System) (err error) {
 	return err
 }
 
-// tryPass takes a part of the capacity, unless the gate is full or other calls wait.
+// tryPass takes weight from the gate's capacity without waiting, and reports whether it succeeded. It fails if the gate
+// is full or other calls are waiting.
 //
-// A call that had to fit would wait for ever if it weighed more than the capacity. So any call passes while the gate is
-// not full. With 7 of 8 MiB in use an upload of 2 MiB passes, and the next one waits.
+// Any call passes while the gate is not full, even if its weight exceeds the remaining capacity. Otherwise a call that
+// weighs more than the whole capacity would wait forever. For example, with 7 of 8 MiB in use, an upload of 2 MiB
+// passes, and the next upload waits.
 func (g *gate) tryPass(weight int64) bool {
 	for g.waiting.Load() == 0 {
 		used := g.used.Load()
@@ -77,7 +82,8 @@ func (g *gate) tryPass(weight int64) bool {
 	return false
 }
 
-// wait queues a call until it may pass, and returns the queue to charge. A timeout of 0 means none.
+// wait queues a call until it may pass the gate. It returns the caller's queue, to which the call's final cost is
+// charged. A timeout of 0 means no timeout.
 func (g *gate) wait(ctx context.Context, who Caller, weight, cost int64, timeout time.Duration) (
 	*actors.FairQueue[*ticket], error) {
 	queue, _ := who.queue(g)
@@ -118,11 +124,12 @@ func (g *gate) free(weight int64) {
 	}
 }
 
-// claim is a call's part of one gate.
+// claim is the weight that one call holds at one gate, with the cost that the call was expected to have.
 type claim struct {
 	gate         *gate
 	weight, cost int64
-	// queue is nil if the call did not wait. What a client uses while nothing is short is not held against it.
+	// queue is the queue to charge. It is nil if the call did not have to wait, because a client is not charged for work
+	// that it does while the gate has free capacity.
 	queue *actors.FairQueue[*ticket]
 }
 

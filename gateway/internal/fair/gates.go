@@ -10,28 +10,36 @@ import (
 	"troupe/gateway/internal/usage"
 )
 
-// Costs are the weights of package usage: about nanoseconds of a processor.
+// The costs and weights below are in the unit of usage.Weight, which is about one nanosecond of CPU time.
 const (
-	// unknownRangeCost is expected of a connection's first range, so that a burst of them cannot all pass as cheap.
+	// unknownRangeCost is the assumed cost of a connection's first range. It keeps a burst of such ranges from all passing
+	// the gate as if they were cheap.
 	unknownRangeCost = int64(500 * time.Microsecond)
-	// longReadCost is where letting others run first costs next to nothing.
+	// longReadCost is the expected cost from which a read yields the processor before it runs (see enterToRead). For such
+	// a read, the overhead of yielding is negligible.
 	longReadCost = int64(200 * time.Microsecond)
 
-	// readsCapacity is per processor, and has room for one piece of a range.
+	// readsCapacity is the capacity of the gate for reads, for each processor. It is enough for one chunk of a large
+	// range.
 	readsCapacity = int64(1200 * time.Microsecond)
-	// writeWeight is what the store does for each operation, one after another. A write weighs that, its bytes and the
-	// keys that it may scan. It does not weigh usage.CallWeight, which handlers spend side by side.
+	// writeWeight is the weight of one operation in a write: the work that the store does for it, one operation after
+	// another. A write's weight is writeWeight for each operation, plus its bytes and the keys that it may scan. It
+	// excludes usage.CallWeight, because the handlers do that work in parallel.
 	writeWeight = int64(2 * time.Microsecond)
-	// writeWeightMax bounds the weight of one write. A write that raft has lost holds its weight until its timeout, and
-	// others pass only once the window has grown beyond that weight. With this bound, that takes milliseconds.
+	// writeWeightMax limits the weight of one write. A write that raft has lost holds its weight until its timeout, and
+	// other writes pass only once the gate's capacity (see window) has grown beyond that weight. With this limit, that
+	// takes milliseconds.
 	writeWeightMax = int64(8 * time.Millisecond)
-	// passedMax leaves a part of raft's mailbox to the requests that pass no gate.
+	// passedMax limits the number of calls that are past a gate at once. It leaves a part of the raft actor's mailbox free
+	// for requests that pass no gate.
 	passedMax = 15 << 10
-	// uploadBytesMin is the size above which a write needs a part of uploadsCapacity. That fills one turn of raft, and the
-	// uploads of a whole cluster fit into the space that the leader's WAL has preallocated.
+	// uploadBytesMin is the size above which a write must also pass the gate for uploads, whose capacity is
+	// uploadsCapacity bytes. That capacity fills one batch of the raft actor. It is also small enough that the uploads of
+	// all members fit into the space that the leader's WAL has preallocated.
 	uploadBytesMin  = 4 << 10
 	uploadsCapacity = 8 << 20
-	// scansMax bounds the responses that are being built before memory is reserved for them.
+	// scansMin and scansMax bound the capacity of the gate for scans, which otherwise equals the number of processors.
+	// scansMax limits how many responses are being built before memory is reserved for them.
 	scansMin, scansMax = 2, 4
 )
 
@@ -41,12 +49,13 @@ type Config struct {
 	Applying func() bool
 }
 
-// Gates are the gates of one member. It is safe for concurrent use.
+// Gates holds the gates of one member. It is safe for concurrent use.
 type Gates struct {
 	writes, uploads, reads, scans gate
 	clients                       clients
 	window                        window
-	// reservedScan is one more slot, for a client that has no other scan. Nobody waits for it, so its actor does not run.
+	// reservedScan is one extra slot for a scan, for a client that has no other scan. No call ever waits for this slot, so
+	// the gate has no running actor.
 	reservedScan gate
 }
 
@@ -54,8 +63,9 @@ type Gates struct {
 func Start(system *actors.System, cfg Config) (*Gates, error) {
 	g := new(Gates)
 	g.writes.resize = func() {
-		// While no write ends, the writes in flight grow older. If the store is idle, they wait for their commit, and the
-		// window should grow. If the store is busy, they may wait for the store, and more writes would only add to that.
+		// This runs while calls wait and no write ends, so the writes in flight grow older. If the store is idle, these
+		// writes are waiting for their commit, and the window should grow. If the store is busy, they may be waiting for the
+		// store, and admitting more writes would only add to its backlog.
 		if cfg.Applying == nil || !cfg.Applying() {
 			g.resizeWindow()
 		}
@@ -75,7 +85,8 @@ func Start(system *actors.System, cfg Config) (*Gates, error) {
 	return g, nil
 }
 
-// SetProcessors sizes the gates for reads. Calls that wait notice when the next one leaves.
+// SetProcessors sizes the gates for reads and scans for the given number of processors. Calls that are already waiting
+// benefit from a larger capacity only when the next call leaves the gate.
 func (g *Gates) SetProcessors(count int) {
 	g.reads.capacity.Store(int64(count) * readsCapacity)
 	g.scans.capacity.Store(min(max(int64(count), scansMin), scansMax))
@@ -87,7 +98,8 @@ const gateCount = 4
 
 func (g *Gates) all() [gateCount]*gate { return [...]*gate{&g.writes, &g.uploads, &g.reads, &g.scans} }
 
-// Stop ends the actors. Calls that still wait pass, and later ones that would wait fail with actors.ErrStopped.
+// Stop stops the gates' actors. Calls that are still waiting pass. Later calls that would have to wait fail with
+// actors.ErrStopped.
 func (g *Gates) Stop(ctx context.Context) (err error) {
 	for _, one := range g.all() {
 		if one.ref.Valid() {
@@ -97,8 +109,11 @@ func (g *Gates) Stop(ctx context.Context) (err error) {
 	return err
 }
 
-// Write waits until a write of so many operations and bytes may be proposed; ranges says that it may look at many keys.
-// It fails with the cause of ctx, with context.DeadlineExceeded after timeout, or with actors.ErrFull or ErrStopped.
+// Write waits until a write with ops operations and the given size in bytes may be proposed. ranges is true if the
+// write may scan many keys.
+//
+// Write fails with the cause of ctx, with context.DeadlineExceeded after timeout, or with actors.ErrFull or
+// actors.ErrStopped.
 func (g *Gates) Write(ctx context.Context, who Caller, ops, bytes int, ranges bool, timeout time.Duration) (
 	Pass, error) {
 	known := usage.Weight(1, 0, int64(bytes))
@@ -120,20 +135,20 @@ func (g *Gates) Write(ctx context.Context, who Caller, ops, bytes int, ranges bo
 	return p, err
 }
 
-// Read waits until a short read may run: that of single keys or, with ranges, one piece of a range. It fails as Write
-// does, but has no timeout.
+// Read waits until a short read may run. That is a read of single keys or, if ranges is true, one chunk of a range.
+// Read returns the same errors as Write, but has no timeout.
 func (g *Gates) Read(ctx context.Context, who Caller, ranges bool) (Pass, error) {
 	p := newPass(&g.reads, who, usage.CallWeight, ranges)
 	err := p.enterToRead(ctx, who)
 	return p, err
 }
 
-// Scan is Read for a read that may take long and cannot be split. Scans have a gate of their own, so that a short read
-// never waits for one.
+// Scan is like Read, for a read that may take long and cannot be split into chunks. Scans have their own gate, so that
+// a short read never waits for a scan.
 //
-// A fair queue cannot interrupt a scan that runs. If client A fills all slots with scans of 2 s, a scan of client B
-// would be next and still wait up to 2 s. So one more slot is reserved for a client that has no other scan running or
-// waiting. B takes it at once, and A cannot.
+// A fair queue cannot interrupt a running scan. If client A fills all slots with scans of 2 s, a scan of client B would
+// be next in the queue, and still wait up to 2 s. So one more slot is reserved for a client that has no other scan
+// running or waiting. B takes that slot at once, and A cannot take it.
 func (g *Gates) Scan(ctx context.Context, who Caller) (Pass, error) {
 	p := newPass(&g.scans, who, usage.CallWeight, true)
 	queue, client := who.queue(&g.scans)
@@ -149,11 +164,13 @@ func (g *Gates) Scan(ctx context.Context, who Caller) (Pass, error) {
 	return p, err
 }
 
-// enterToRead passes the gate, and yields the processor before a long read.
+// enterToRead waits until the call has passed its gate, and then yields the processor if the read is expected to be
+// long.
 //
 // A gate can order only the calls that have reached it. If 100 long reads arrive on one processor, the first runs to
-// its end before the second even starts. Each finds the gate free, and all wait in Go's run queue in order of arrival.
-// So a long read yields while it holds its weight. The others then run as far as the gate, fill it, and queue there.
+// its end before the second even starts. Each read finds the gate free, and all of them wait in Go's run queue in order
+// of arrival. So a long read yields while it holds its weight. The other reads then run as far as the gate, fill it,
+// and wait in its fair queue.
 func (p *Pass) enterToRead(ctx context.Context, who Caller) error {
 	err := p.enter(ctx, &p.work, who, 0)
 	if err == nil && p.work.cost >= longReadCost {
@@ -162,17 +179,19 @@ func (p *Pass) enterToRead(ctx context.Context, who Caller) error {
 	return err
 }
 
-// Pass is what a call holds after its gates. Unless it came with an error, the caller must call Leave or Fail.
+// Pass is the capacity that a call holds after passing its gates. Unless the Pass was returned with an error, the
+// caller must call Leave or Fail.
 type Pass struct {
-	// Waited is how long the call was queued, and Gate the actor at which it spent most of that time.
+	// Waited is how long the call was queued. Gate is the name of the gate at which it spent most of that time.
 	Waited time.Duration
 	Gate   string
 
 	work, upload claim
-	// known is the cost without the keys looked at and the response. estimate is the connection's for those, or nil.
+	// known is the part of the cost that is known in advance, which excludes the scanned keys and the response. estimate
+	// is the connection's estimate for the rest, or nil if the call scans no range.
 	known    int64
 	estimate *estimate
-	// writing and entered are set for a write, and scanning for a scan.
+	// writing and entered are set only for a write. scanning is set only for a scan.
 	writing  *Gates
 	entered  time.Duration
 	scanning *client
@@ -205,14 +224,16 @@ func (p *Pass) enter(ctx context.Context, c *claim, who Caller, timeout time.Dur
 	return err
 }
 
-// Committed tells when a write was committed; the zero time if it was not. It comes right before Leave or Fail.
+// Committed records when a write was committed. at is the zero time if the write was not committed. Call it right
+// before Leave or Fail.
 func (p *Pass) Committed(at time.Time) {
 	if !at.IsZero() {
 		p.writing.window.applyDelay.note(int64(time.Since(at)))
 	}
 }
 
-// Leave frees the call's capacity, and charges it for the keys that it has looked at and the bytes of its response.
+// Leave frees the call's capacity. It charges the call for the number of keys that it has scanned, and for the bytes of
+// its response.
 func (p *Pass) Leave(keys int64, bytes int) {
 	found := usage.Weight(0, keys, int64(bytes))
 	if p.estimate != nil {
@@ -221,7 +242,7 @@ func (p *Pass) Leave(keys int64, bytes int) {
 	p.leave(p.known + found)
 }
 
-// Fail is Leave for a call without a result. It is charged what it was expected to cost.
+// Fail is like Leave, for a call that has no result. The call is charged its expected cost.
 func (p *Pass) Fail() { p.leave(p.work.cost) }
 
 func (p *Pass) leave(cost int64) {
