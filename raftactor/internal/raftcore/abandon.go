@@ -7,21 +7,23 @@ import (
 	"troupe/raftactor/internal/rafterr"
 )
 
-// A write that has not left this member is dropped once its caller has left. That caller may have sent a newer write
-// through another member, which the older one would overwrite.
+// A write that has not left this member is dropped once its caller has stopped waiting for it. That caller may have
+// sent a newer write through another member, which the older write would overwrite.
 //
 // Suppose m3 is cut off, and holds a put of "old" until it knows a leader. The client gives up, and writes "new"
 // through m1. When the network heals, m3 must not forward "old".
 //
-// The rule stands where a write leaves, not where it waits. Every proposal, be it new, returned or repeated, passes the
-// queue on its way to the log or to the transport, and the queue asks its caller in the turn in which it goes.
-// A forwarded proposal may then wait in the transport. That asks again before it writes the first byte, and returns
-// the entries whose callers have left.
+// The check is made where a write leaves the member, not in each place where a write can wait. Every proposal,
+// whether new, returned by the transport or repeated, passes through proposals.queued on its way to the log or to the
+// transport. Its caller is checked in the turn in which the proposal leaves that queue. A forwarded proposal may then
+// wait in the transport. The transport checks again before it writes the first byte, and returns the entries whose
+// callers have left.
 
-// abandoned reports whether the proposal's caller has left.
+// abandoned reports whether the proposal's caller has stopped waiting for the result.
 func (m *Propose) abandoned() bool { return forwarding.Left(m.Caller) }
 
-// ForwardedProposalOf adds the callers to a MsgProp of this turn. The entries that this member only relays have none.
+// ForwardedProposalOf pairs each entry of a MsgProp, which the current turn sends, with the caller that waits for
+// that entry. The caller is nil for an entry that this member only relays for another member.
 func (c *Core) ForwardedProposalOf(m *raftpb.Message) forwarding.Proposal {
 	callers := make([]forwarding.Caller, len(m.GetEntries()))
 	for i, e := range m.GetEntries() {
@@ -32,7 +34,8 @@ func (c *Core) ForwardedProposalOf(m *raftpb.Message) forwarding.Proposal {
 	return forwarding.Proposal{Message: m, Callers: callers}
 }
 
-// dropAbandoned ends a proposal of which no copy can commit. The client has counted it as failed.
+// dropAbandoned fails a proposal whose caller has left. No copy of the proposal may be able to commit.
+// Tally.FailedProposals does not count it, because the client has already counted the failure.
 func (c *Core) dropAbandoned(m *Propose) {
 	c.proposals.drop(m)
 	c.emit(Refuse{m.Answer, rafterr.ErrNeverProposed})

@@ -14,32 +14,36 @@ import (
 	"troupe/raftactor/internal/walactor"
 )
 
-// backfill sends a follower committed entries from the WAL, in place of the snapshot that raft asked for.
+// backfill sends a follower committed entries from the WAL, in place of the snapshot that raft wanted to send.
 //
-// Raft reads its log synchronously, so it knows only the part in memory. While it waits for a snapshot it sends the
-// follower no entries, but records its acknowledgements, and resumes once they reach that part. The follower sees
+// Raft reads its log synchronously, so it sees only the entries that are in memory. If a follower needs older
+// entries, raft emits a MsgSnap and sends that follower no entries until the snapshot is done. Raft still records the
+// follower's acknowledgements, and resumes replication once they reach the entries in memory. The follower sees
 // ordinary appends.
 //
-// The first append is empty and follows index 0. A follower answers that with its commit index, up to which its log
-// matches the leader's, so no search through old terms is needed.
+// The first append of a backfill is empty and has the previous index 0. A follower responds to such an append with
+// its commit index. Its log matches the leader's up to there, so no search through old terms is needed.
 type backfill struct {
 	// snapshot is raft's MsgSnap, which is sent after all if the WAL cannot help.
 	snapshot *raftpb.Message
-	// located means that the follower has answered, and started that a read has succeeded.
+	// located means that the follower has accepted an append, so its position is known. started means that a read of the
+	// WAL has succeeded.
 	located, started bool
-	// etcd means that the follower is known to run etcd, which may turn out only after its first answers.
+	// etcd means that the follower is known to run etcd. The leader may learn this only after the follower's first
+	// responses.
 	etcd bool
 	// acked is the highest index that the follower has acknowledged. sent and sentTerm identify the last entry sent.
 	acked, sent, sentTerm uint64
 	inFlight              []sentAppend
-	// cautious allows one append in flight, until the follower accepts one. paused allows none, since tick pausedAt.
+	// While cautious is set, only one append may be in flight. It is cleared when the follower acknowledges more
+	// entries. While paused is set, no entries are sent. pausedAt is the tick at which the pause began.
 	cautious, paused bool
 	pausedAt         int
-	// checkDue asks for an empty append, whose answer shows whether the earlier ones arrived.
+	// checkDue means that an empty append should be sent. The response shows whether the earlier appends arrived.
 	checkDue bool
-	// heardAt is the last tick at which the follower had answered within an election timeout.
+	// heardAt is the last tick at which the follower's latest response was at most an election timeout old.
 	heardAt int
-	// overlap is set while a machineless leader looks for another place to begin.
+	// overlap is set while a log-only leader searches for an entry that both logs hold (overlap.go).
 	overlap *overlapSearch
 }
 
@@ -50,10 +54,11 @@ type sentAppend struct {
 	bytes int64
 }
 
-// ReadLog has committed entries read from the WAL. The shell sets Read.Done to send a LogRead.
+// ReadLog is the effect that reads committed entries from the WAL. The raft actor sets Read.Done to a function that
+// sends the result back as a LogRead.
 type ReadLog struct{ Read *walactor.Read }
 
-// LogRead answers a ReadLog. Sent by the WAL's reader, lane Control, never dropped.
+// LogRead is the result of a ReadLog. The WAL's reader actor sends it in lane Control, and it is never dropped.
 type LogRead struct {
 	Found wal.Committed
 	Err   error
@@ -62,14 +67,15 @@ type LogRead struct {
 func (ReadLog) effect()       {}
 func (*LogRead) raftMessage() {}
 
-// pendingRead is the read that is under way, and then its result.
+// pendingRead is the one WAL read that is in progress for a backfill. result is nil until the read has finished.
 type pendingRead struct {
 	backfill *backfill
 	after    uint64
 	result   *LogRead
 }
 
-// startBackfill takes over raft's MsgSnap, unless the follower may not be served from the WAL.
+// startBackfill begins a backfill in place of raft's MsgSnap m. It returns false if the follower may not be served
+// from the WAL, in which case the caller sends the snapshot.
 func (c *Core) startBackfill(m *raftpb.Message) bool {
 	id := proto.MemberID(m.GetTo())
 	if !c.cfg.HasTransport || c.catchUpBytes(id) == 0 {
@@ -79,7 +85,7 @@ func (c *Core) startBackfill(m *raftpb.Message) bool {
 	return true
 }
 
-// onAppendResponse follows the answers of a follower that is being backfilled. Raft sees them too.
+// onAppendResponse updates a backfill with its follower's response to an append. Raft gets the response too.
 func (c *Core) onAppendResponse(m *raftpb.Message) {
 	b, index := c.catchUp.backfills[proto.MemberID(m.GetFrom())], m.GetIndex()
 	switch {
@@ -115,11 +121,13 @@ func (b *backfill) hasWindow() bool {
 		(!b.cautious || len(b.inFlight) == 0)
 }
 
-// tickBackfills ends the backfills of followers that are gone or have long been silent. Raft asks for a snapshot again
-// when they answer. A lossy link is often silent for an election timeout, and starting over would send it all that is
-// in flight a second time.
+// tickBackfills runs at each tick. It ends a backfill if the follower is disconnected, or has been unresponsive for
+// the request timeout. Raft asks for a snapshot again when that follower responds. An election timeout would be too
+// short: a lossy link is often unresponsive for that long, and starting over would send all entries in flight a
+// second time.
 //
-// A follower that has dropped an append is tried again, but only once in a request timeout while it reports a bad disk.
+// A backfill that was paused because the follower dropped an append resumes here. While the follower reports a full
+// or slow disk, each pause lasts for the request timeout.
 func (c *Core) tickBackfills() {
 	for id, b := range c.catchUp.backfills {
 		sound, reported := c.disk.sound[id]
@@ -134,7 +142,8 @@ func (c *Core) tickBackfills() {
 	}
 }
 
-// runBackfills does all their sending and reading. It runs after raft's Readys, when role and term are current.
+// runBackfills sends the appends and starts the WAL reads of all backfills. It runs after raft's Readys have been
+// processed, when c.role and c.term are current.
 func (c *Core) runBackfills() {
 	u := &c.catchUp
 	var done pendingRead
@@ -169,13 +178,14 @@ func (c *Core) runBackfills() {
 	})
 }
 
-// continueBackfill takes the next step, and reports whether the WAL may still help. done is the last read.
+// continueBackfill takes the next step of b, and reports whether the follower may still catch up from the WAL. done
+// is the read that has finished in this turn, if any, and may belong to another backfill.
 func (c *Core) continueBackfill(b *backfill, done pendingRead) bool {
 	if b.overlap != nil {
 		return c.searchOverlap(b, done)
 	}
 	answered := done.backfill == b && done.after == b.sent
-	if b.located && b.acked == 0 || answered && done.result.Err != nil { // a new member, or entries that are gone
+	if b.located && b.acked == 0 || answered && done.result.Err != nil { // a new member, or the read failed
 		if !c.machineless {
 			return false
 		}
@@ -190,7 +200,7 @@ func (c *Core) continueBackfill(b *backfill, done pendingRead) bool {
 	return true
 }
 
-// readableThrough is the last entry that may be read from the WAL.
+// readableThrough returns the index of the last entry that may be read from the WAL.
 func (c *Core) readableThrough() uint64 { return min(c.appends.commit, c.applies.released) }
 
 func (c *Core) sendFound(b *backfill, found wal.Committed) {
@@ -199,7 +209,7 @@ func (c *Core) sendFound(b *backfill, found wal.Committed) {
 	b.sent, b.sentTerm, b.started, b.checkDue = last.GetIndex(), last.GetTerm(), true, false
 	b.inFlight = append(b.inFlight, sentAppend{b.sent, logentry.TotalBytes(found.Entries)})
 	if b.sent >= c.log.offset {
-		c.catchUp.keepFrom(b.sent) // raft continues from there
+		c.catchUp.keepFrom(b.sent) // raft continues from memory after b.sent
 	}
 }
 
@@ -221,7 +231,8 @@ func (c *Core) sendAppend(b *backfill, prev, prevTerm uint64, entries []*raftpb.
 	}}})
 }
 
-// readAhead asks for the follower's next entries, if the reader is idle and they are not in memory.
+// readAhead starts a WAL read for the follower's next entries, if no other read is in progress, more appends may be
+// sent, and those entries are not in memory.
 func (c *Core) readAhead(b *backfill) {
 	through := c.readableThrough()
 	if c.catchUp.read.backfill != nil || !b.located || !b.hasWindow() || b.sent >= min(c.log.offset, through) {

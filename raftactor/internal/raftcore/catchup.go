@@ -12,26 +12,29 @@ import (
 	"troupe/raftactor/internal/walactor"
 )
 
-// catchUp is what a leader knows about followers that are behind. The entries that a live follower still needs stay in
-// memory, up to Memory.Log. Older ones come from the WAL (backfill.go), and failing that the follower gets a snapshot.
+// catchUp is a leader's state for followers that are behind. The entries that a live follower still needs stay in
+// memory, up to limits.Memory.Log bytes. Older entries are read from the WAL (backfill.go). If the WAL cannot supply
+// them, the follower gets a snapshot.
 type catchUp struct {
 	// expected is the tick until which each follower counts as live.
 	expected map[proto.MemberID]int
-	// floor is the lowest index that a live follower continues from; 0 when there is none.
+	// floor is the lowest index after which a live follower still needs entries from memory, or 0 if there is none.
 	floor uint64
-	// failed are the followers whose snapshot failed. Raft hears of it after a pause, because it answers
-	// with another copy of the whole database.
+	// failed lists the followers whose snapshot could not be delivered. The failure is reported to raft only after a
+	// pause, because raft reacts by sending another copy of the whole database.
 	failed []failedSnapshot
-	// pauses holds the last such pause of each follower, in ticks. It doubles while the follower is live.
+	// pauses holds each follower's last pause after a failed snapshot, in ticks. The pause doubles with each failure for
+	// as long as the follower stays live.
 	pauses map[proto.MemberID]int
-	// following are the followers that have stayed live since their entries were last in memory.
+	// following contains the followers that were replicating from the log in memory, and have been live ever since.
 	following map[proto.MemberID]bool
-	// snapshots holds, for each follower that is sent a snapshot and has not caught up since, the least index it can have.
+	// snapshots contains the followers that have been sent a snapshot and have not caught up yet. The value is the
+	// lowest index that the snapshot can have.
 	snapshots map[proto.MemberID]uint64
 	backfills map[proto.MemberID]*backfill
 	read      pendingRead
 	lastLarge map[proto.MemberID]largeAppend
-	// retained is what wal was last told to keep.
+	// retained is the last Retain message that was sent to the wal actor.
 	retained *walactor.Retain
 }
 
@@ -46,19 +49,21 @@ type failedSnapshot struct {
 	reportAt int
 }
 
-// keepFrom keeps the entries after index, until findFloor looks at the followers again.
+// keepFrom keeps the entries after index in memory, until findFloor computes the floor again.
 func (u *catchUp) keepFrom(index uint64) {
 	if u.floor == 0 || index < u.floor {
 		u.floor = index
 	}
 }
 
-// expectUntil counts a follower as live until at least that tick.
+// expectUntil makes a follower count as live until at least the given tick.
 func (c *Core) expectUntil(id proto.MemberID, tick int) {
 	c.catchUp.expected[id] = max(c.catchUp.expected[id], tick)
 }
 
-// onSnapshotSent lets raft go on with a follower. One that installs a snapshot may be silent meanwhile.
+// onSnapshotSent handles the end of a snapshot transfer. A failure is reported to raft after a pause. A success is
+// reported at once, and the follower then counts as live for the request timeout, because it may not respond while it
+// installs the snapshot.
 func (c *Core) onSnapshotSent(to proto.MemberID, delivered bool) {
 	u := &c.catchUp
 	if !delivered {
@@ -72,7 +77,8 @@ func (c *Core) onSnapshotSent(to proto.MemberID, delivered bool) {
 	c.node.ReportSnapshot(uint64(to), raft.SnapshotFinish)
 }
 
-// watchFollowers runs at each tick.
+// watchFollowers runs at each tick. It reports failed snapshots whose pause is over, and updates the backfills and
+// the entries that are kept for followers.
 func (c *Core) watchFollowers() {
 	u := &c.catchUp
 	u.failed = slices.DeleteFunc(u.failed, func(f failedSnapshot) bool {
@@ -88,7 +94,7 @@ func (c *Core) watchFollowers() {
 	c.retainLog()
 }
 
-// findFloor works out which entries the live followers still need.
+// findFloor computes catchUp.floor, and so which entries stay in memory for the live followers.
 func (c *Core) findFloor() {
 	u := &c.catchUp
 	maps.DeleteFunc(u.following, func(id proto.MemberID, _ bool) bool { return !c.live(id) })
@@ -112,7 +118,7 @@ func (c *Core) findFloor() {
 	})
 }
 
-// live reports whether a follower has answered lately and is still connected.
+// live reports whether a follower has responded recently and is still connected.
 func (c *Core) live(id proto.MemberID) bool {
 	_, expected := c.catchUp.expected[id]
 	return expected && !c.gone(id)
@@ -122,7 +128,7 @@ func (c *Core) live(id proto.MemberID) bool {
 func (c *Core) trimLog() {
 	upTo := c.applies.released
 	if floor := c.catchUp.floor; floor != 0 && floor < upTo && upTo-floor > c.cfg.CatchUpEntries {
-		c.findFloor() // its follower may have caught up or disconnected since the last tick
+		c.findFloor() // the slowest follower may have caught up or disconnected since the last tick
 	}
 	bytesMax := c.cfg.Bytes.LogBytes()
 	if floor := c.catchUp.floor; floor != 0 &&

@@ -9,12 +9,15 @@ import (
 	"troupe/raftactor/internal/rafterr"
 )
 
-// A leader has every committed entry, unless the cluster has two histories: a majority was put back in time, for
-// example from volume snapshots, or a minority has elected a leader. A member that has committed more of the other
-// history can never follow, because raft neither replaces a committed entry nor says why. So that member exits with the
-// reason. It cannot know which history is the right one.
+// A leader has every committed entry, unless the cluster's data has split into two timelines. That happens if a
+// majority was rolled back, for example to volume snapshots, or if a minority has elected a leader.
+//
+// Suppose m1 and m2 return on old volumes and elect m1, while m3 has committed entries that both have lost. m3 can
+// never follow m1, because raft does not replace a committed entry, and raft reports no error either. So m3 exits
+// with an error that explains the conflict. m3 cannot know which timeline is the right one.
 
-// contradicts reports whether an append names an entry that differs from one that this member has committed.
+// contradicts reports whether the append m carries or follows an entry whose term differs from that of this member's
+// committed entry at the same index. If so, it also makes this member exit.
 func (c *Core) contradicts(m *raftpb.Message) bool {
 	if m.GetTerm() < uint64(c.term) || m.GetIndex() > c.hard.GetCommit() {
 		return false
@@ -33,8 +36,9 @@ func (c *Core) contradicts(m *raftpb.Message) bool {
 	return false
 }
 
-// failStopIfOther takes this member out of raft if its committed entry at index cannot have that term. Of an entry that
-// has left the memory, it knows that the term is at most that of a later one. A term of 0 is unknown.
+// failStopIfOther makes this member exit, and returns true, if its committed entry at index cannot have the given
+// term. If that entry has been trimmed from memory, only an upper bound of its term is known: the term at
+// c.log.offset. A term of 0 means unknown, and never conflicts.
 func (c *Core) failStopIfOther(m *raftpb.Message, index, term uint64) bool {
 	own := uint64(c.termAt(proto.Index(max(index, c.log.offset))))
 	if own == 0 || term == 0 || own == term || index < c.log.offset && term < own {
@@ -49,8 +53,9 @@ func (c *Core) failStopIfOther(m *raftpb.Message, index, term uint64) bool {
 	return true
 }
 
-// showLogEnd answers a follower that claims to have committed more than this leader's log holds. No ordinary append
-// may ever reach that follower, and this one lets it see the contradiction.
+// showLogEnd handles a follower's claim to have committed more entries than this leader's log holds. It sends the
+// follower an empty append that follows the leader's last entry, so that the follower detects the contradiction. Raft
+// itself might never send that follower such an append.
 func (c *Core) showLogEnd(m *raftpb.Message) {
 	if m.GetType() != raftpb.MsgAppResp || m.GetReject() || !c.leads() || m.GetTerm() != uint64(c.term) {
 		return
@@ -60,7 +65,8 @@ func (c *Core) showLogEnd(m *raftpb.Message) {
 		Index: &last, LogTerm: new(uint64(c.termAt(proto.Index(last)))), Commit: new(c.hard.GetCommit())}})
 }
 
-// reportCommit adds the commit index to a heartbeat response, until the follower has committed an entry of this term.
+// reportCommit adds this follower's commit index to a heartbeat response, until the follower has committed an entry
+// of the current term. The leader checks that index in outruns.
 func (c *Core) reportCommit(m *raftpb.Message) {
 	commit := c.hard.GetCommit()
 	if m.GetType() == raftpb.MsgHeartbeatResp && c.termAt(proto.Index(commit)) != c.term {
@@ -68,8 +74,10 @@ func (c *Core) reportCommit(m *raftpb.Message) {
 	}
 }
 
-// outruns reports whether a follower has committed entries of earlier terms beyond one that this leader has committed
-// in its own. Until an append shows it the contradiction, its heartbeat responses would confirm this leader's reads.
+// outruns reports whether the response m comes from a follower on another timeline. That is the case if the
+// follower's committed entries, all of earlier terms, reach beyond an entry that this leader has committed in its own
+// term. The caller drops the response. Otherwise the follower's heartbeat responses would confirm this leader's reads
+// until an append shows the follower the contradiction.
 func (c *Core) outruns(m *raftpb.Message) bool {
 	commit := c.hard.GetCommit()
 	return m.GetCommit() > commit && c.leads() && m.GetTerm() == uint64(c.term) && c.termAt(proto.Index(commit)) == c.term

@@ -1,4 +1,4 @@
-// Package raftcore is the raft actor without clock, disk and network: a Core takes each Message of a turn and returns
-// the Effects, which package raftactor executes in order. It holds the rules for proposals, reads, replication,
-// elections and membership changes; raftactor/DESIGN.md explains them.
+// Package raftcore is the logic of the raft actor, without clock, disk or network. In each turn of the actor, a Core
+// takes the actor's Messages and returns Effects, which package raftactor executes in order. The package holds the
+// rules for proposals, reads, replication, elections and membership changes. raftactor/DESIGN.md explains them.
 package raftcore

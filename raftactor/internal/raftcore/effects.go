@@ -8,61 +8,63 @@ import (
 	"troupe/raftactor/internal/walactor"
 )
 
-// Effect is something the raft actor's core wants done. The shell executes the effects of a turn in the order in which
-// the core gave them. The orders that matter:
+// Effect is an action that the Core asks the raft actor to perform. The actor executes the effects of a turn in the
+// order in which the Core returned them. These orders matter:
+//   - PublishStatus comes first. A reader that relies on the old status, in which this member was the sole voter,
+//     must have read that status before any message of this turn reaches another member.
+//   - PersistLog comes before ConfirmLog, so that the wal actor gets a hard state before the request to confirm it.
+//   - PersistLog effects are in the order of their sequence numbers, and HandOver effects in the order of the log.
 //
-//   - PublishStatus first: a reader that trusts the old status (sole voter) must have read it before any message of
-//     this turn reaches another member;
-//   - PersistLog before ConfirmLog: the hard state that is to be confirmed is on its way before the question;
-//   - PersistLog in the order of their numbers, HandOver in the order of the log.
-//
-// SendPeers needs no order against PersistLog: raft gives out what must wait for the disk only when it was durable.
+// SendPeers needs no order relative to PersistLog, because a message that must wait for the disk is emitted only
+// after its append is durable.
 type Effect interface{ effect() }
 
-// PublishStatus replaces what readers on other goroutines see.
+// PublishStatus replaces the View that other goroutines read.
 type PublishStatus struct{ View *View }
 
-// SendPeers gives messages to other members to their links. May be dropped.
+// SendPeers passes messages for other members to the transport, which may drop them.
 type SendPeers struct{ Messages []*raftpb.Message }
 
-// PersistLog hands an append to wal. Never dropped.
+// PersistLog sends an append to the wal actor. It is never dropped.
 type PersistLog struct{ Append *walactor.Append }
 
-// ConfirmLog passes a question for a durable commit index on to wal. Never dropped.
+// ConfirmLog asks the wal actor to confirm that a commit index is durable. It is never dropped.
 type ConfirmLog struct{ Confirm *walactor.Confirm }
 
-// SaveSnapshot has wal make a snapshot durable and give back older segments.
+// SaveSnapshot asks the wal actor to make a snapshot durable and to release the segments before it.
 type SaveSnapshot struct{ Snapshot *walactor.Snapshot }
 
-// HandOver gives committed entries to apply. Never dropped, never refused: it is within the credit.
+// HandOver sends committed entries to the apply actor. It is never dropped or rejected, because the Core keeps at
+// most limits.BatchesOutstandingMax batches outstanding.
 type HandOver struct{ Work *ApplyWork }
 
-// Refuse answers a proposal with an error.
+// Refuse fails a proposal with an error.
 type Refuse struct {
 	Answer proto.Answer
 	Err    error
 }
 
-// Accept answers a proposal with a result that raft itself has to give: a conf change after the applied index moved.
+// Accept completes a proposal for a membership change, once raft's applied index has passed its entry. The results of
+// other proposals do not come from the raft actor.
 type Accept struct {
 	Answer proto.Answer
 	Result *proto.Result
 }
 
-// RespondToReads answers reads with an index, or with err.
+// RespondToReads completes reads with a read index, or fails them if err is set.
 type RespondToReads struct {
 	reads []*Read
 	index proto.Index
 	err   error
 }
 
-// RespondToTransfer answers a transfer of leadership: done, or err.
+// RespondToTransfer completes a leadership transfer. Err is nil if the transfer succeeded.
 type RespondToTransfer struct {
 	Answer transferAnswer
 	Err    error
 }
 
-// RespondToPass answers a question for a snapshot.
+// RespondToPass completes a PassSnapshot request by calling Done with Err.
 type RespondToPass struct {
 	Done func(error)
 	Err  error
@@ -75,28 +77,28 @@ type NoteLeader struct {
 	Self   bool
 }
 
-// NoteStall writes a log line about a disk that stalls (ticks > 0) or has come back (0).
+// NoteStall logs that the disk has been stalled for Ticks ticks, or that it has recovered if Ticks is 0.
 type NoteStall struct{ Ticks int }
 
-// NoteSpace writes a log line about writes that are refused for want of room in the log, or are taken again.
+// NoteSpace logs that writes are rejected because the WAL has no free space, or that they are accepted again.
 type NoteSpace struct {
 	Refused bool
 	Bytes   int64
 }
 
-// NoteSnapshot writes the log line that a snapshot is durable, which tools wait for.
+// NoteSnapshot logs that a snapshot is durable. External tools wait for this log line.
 type NoteSnapshot struct{ Index proto.Index }
 
 // NoteInstalled logs that the store has switched to a leader's snapshot.
 type NoteInstalled struct{ Index proto.Index }
 
-// RespondToOffer says whether raft installs an offered snapshot.
+// RespondToOffer completes an OfferSnapshot. Taken is true if raft installs the snapshot.
 type RespondToOffer struct {
 	Answer actors.Reply[bool]
 	Taken  bool
 }
 
-// FailStop says why this member cannot stay in its cluster.
+// FailStop makes this member exit. Err explains why the member cannot stay in its cluster.
 type FailStop struct{ Err error }
 
 func (NoteInstalled) effect()     {}
@@ -121,15 +123,16 @@ func (NoteStall) effect()         {}
 // View is what the raft actor publishes after a turn. Immutable.
 type View struct {
 	Status *proto.RaftStatus
-	// Readable says that this member is the only voter, leads, has applied an entry of its own term and its disk does
-	// not stall. Then whatever its store has published is linearizable, because nobody else can have acknowledged a
-	// write: a reader that finds it true needs no round.
+	// Readable means that a linearizable read needs no read index. It is true if this member is the only voter, is the
+	// leader, and has applied an entry of its own term. No other member can then have acknowledged a write, so whatever
+	// the store has published is up to date. Readable is false around a membership change, and while a learner may have
+	// applied more than this member has.
 	Readable bool
-	// Installing says that a leader's snapshot is on its way to the store.
+	// Installing means that raft has accepted a leader's snapshot, and the store has not switched to it yet.
 	Installing bool
 }
 
-// RespondToAll executes an RespondToReads.
+// RespondToAll executes a RespondToReads.
 func RespondToAll(e RespondToReads) {
 	for _, r := range e.reads {
 		if e.err != nil {

@@ -7,59 +7,64 @@ import (
 	"troupe/proto"
 )
 
-// Each election restarts every lease. If whoever leads keeps falling silent for a little more than the election
-// timeout, as under overload, quick failovers would keep a dead client's lease alive for ever. So a member that has
-// seen two short silences becomes patient: it waits for two election timeouts, which is the longest that etcd waits.
+// Each election restarts the TTL of every lease. Under overload, every leader may keep pausing for a little more than
+// the election timeout. Quick failovers would then keep a dead client's lease alive for ever. So a member that has
+// counted two short silences of a leader backs off: it waits for two election timeouts before it campaigns, which is
+// the longest that etcd waits.
 //
-// A silence is short if it reaches one election timeout, and the silent leader is heard again within two.
+// A silence is a time without messages from the leader. It is short if it reaches one election timeout, but a message
+// from that leader arrives within two.
 //
 //	event                                                    count of short silences
 //	a short silence that ends in an election                 plus one
-//	a short silence without an election                      plus one if the member is patient already
-//	this member is replaced as the leader, not by transfer   plus one, or one if it was patient
-//	a longer silence, or the leader's process is gone        zero
-//	a transfer of leadership                                 zero
-//	backoffElections without a short silence                zero
+//	a short silence without an election                      plus one if the member already backs off
+//	this member is replaced as the leader, not by transfer   plus one, or set to one if it was backing off
+//	a longer silence, or the leader's process is gone        set to zero
+//	a transfer of leadership                                 set to zero
+//	backoffElections without a short silence                 set to zero
 //
-// Suppose m1 pauses, and m2 takes over. m1 wakes and greets m3, which would otherwise not hear from it. All three have
-// now counted one. After m2's pause they have counted two, and the third pause causes no election.
+// Suppose the leader m1 pauses, and m2 takes over. m1 wakes and sends a message to m3, which would otherwise get none
+// from m1. All three members have now counted one short silence. After m2's pause they have counted two, and the
+// third pause causes no election.
 //
-// A silence without an election restarts no lease, and may be the follower's own fault. It makes nobody patient.
+// A silence without an election restarts no lease, and may be the follower's own fault. So it never starts a
+// back-off.
 //
-// A patient follower also withholds raft's ticks for the first timeout of a silence. Raft's random timer therefore
-// cannot fire early, and raft ignores the pre-votes of members that are not patient. A leader that is reported down
-// gets no patience.
+// A follower that backs off also withholds ticks from raft during the first election timeout of a silence. Raft's
+// random timer therefore cannot fire early, and raft ignores the pre-votes of members that do not back off. The
+// back-off does not apply to a leader whose process is reported down.
 
 const (
-	// shortSilencesMax is the count at which a member is patient. A single one must not slow the next failover.
+	// shortSilencesMax is the number of short silences at which a member backs off. It is 2 because a single silence
+	// must not slow the next failover.
 	shortSilencesMax = 2
-	// backoffElections is for how many election timeouts a short silence is remembered. Pauses that are minutes apart
-	// still keep a lease of minutes alive.
+	// backoffElections is for how many election timeouts a short silence is remembered. It is long because leader pauses
+	// that are minutes apart still keep a lease alive whose TTL is minutes.
 	backoffElections = 600
 )
 
-// electionBackoff is what a member knows of its leaders' silences. Times are in ticks.
+// electionBackoff tracks the times in which this member got no message from its leader. Times are in ticks.
 type electionBackoff struct {
-	// count is the number of short silences, and countedAt the end of the last one.
+	// count is the number of short silences, and countedAt is when the last of them was counted.
 	count, countedAt int
-	// silent is the leader whose silence has reached the election timeout, or 0. It led in silentIn. returned says that
-	// it has been heard again by shortUntil.
+	// silent is the leader that has sent nothing for an election timeout, or 0. silentIn is the term in which it led.
+	// returned is set if a message from that leader has arrived by the tick shortUntil.
 	silent     proto.MemberID
 	silentIn   proto.Term
 	shortUntil int
 	returned   bool
-	// led says that the last known leader is this member.
+	// led means that the last known leader is this member.
 	led bool
 }
 
-// NoteElectionBackoff logs that this member has become patient.
+// NoteElectionBackoff logs that this member has begun to wait two election timeouts for an unresponsive leader.
 type NoteElectionBackoff struct{}
 
 func (NoteElectionBackoff) effect() {}
 
 func (p *electionBackoff) active() bool { return p.count >= shortSilencesMax }
 
-// extraSilence is how much longer than the election timeout a leader may be silent.
+// extraSilence returns how many ticks beyond the election timeout this member waits for an unresponsive leader.
 func (c *Core) extraSilence() int {
 	if c.patience.active() {
 		return c.cfg.ElectionTicks
@@ -67,7 +72,8 @@ func (c *Core) extraSilence() int {
 	return 0
 }
 
-// withholdsTick reports whether raft must not see the next tick.
+// withholdsTick reports whether the next tick must be kept from raft, to delay raft's election timer during a
+// back-off.
 func (c *Core) withholdsTick() bool {
 	f := &c.failover
 	if f.silence >= f.extra {
@@ -77,7 +83,8 @@ func (c *Core) withholdsTick() bool {
 	return status.RaftState == raft.StateFollower && proto.MemberID(status.Lead) == f.leader
 }
 
-// suspectLeader runs when a leader has been silent for the election timeout.
+// suspectLeader records that the leader has sent nothing for an election timeout. The silence is short if a message
+// from that leader arrives within one more election timeout.
 func (c *Core) suspectLeader(id proto.MemberID) {
 	p := &c.patience
 	p.silent = id
@@ -86,8 +93,9 @@ func (c *Core) suspectLeader(id proto.MemberID) {
 	p.returned = false
 }
 
-// hearSuspect takes each message that raft is given. Any from the silent leader shows that it is alive. It may come
-// before or after the election.
+// hearSuspect is called with each peer message that is passed to raft. Any message from the unresponsive leader shows
+// that it is alive, and may arrive before or after the election. The short silence is counted once that leader is
+// back and either the term has risen or the back-off is already active.
 func (c *Core) hearSuspect(m *raftpb.Message) {
 	p := &c.patience
 	if p.silent == 0 {
@@ -110,15 +118,17 @@ func (c *Core) countShortSilence() {
 	}
 }
 
-// endElectionBackoff runs when the leader is reported down. Its silence does not count, even if it restarts quickly.
+// endElectionBackoff resets the back-off when the leader's process is reported down. The leader's silence does not
+// count as a short one, even if the process restarts quickly.
 func (c *Core) endElectionBackoff() {
 	c.patience = electionBackoff{}
 	f := &c.failover
 	f.reportedDown = true
-	f.extra = min(f.extra, f.silence) // the ticks that raft has missed already
+	f.extra = min(f.extra, f.silence) // keep only the ticks that were already withheld from raft
 }
 
-// ageElectionBackoff runs once for each Tick.
+// ageElectionBackoff runs once for each Tick message. It resets the count of short silences after a long silence, and
+// after backoffElections election timeouts without a short silence.
 func (c *Core) ageElectionBackoff() {
 	p := &c.patience
 	if p.silent != 0 && c.now > p.shortUntil {
@@ -132,8 +142,9 @@ func (c *Core) ageElectionBackoff() {
 	}
 }
 
-// noteSuccessor runs when a leader becomes known. If that has replaced this member, the other followers are greeted
-// with a heartbeat response, which raft ignores on a follower.
+// noteSuccessor runs when a leader becomes known. If the new leader has replaced this member, this member counts a
+// short silence. It also sends the other voters a heartbeat response, so that they see it alive and count the silence
+// too. Raft ignores that message on a follower.
 func (c *Core) noteSuccessor(leader proto.MemberID) {
 	replaced := c.patience.led && leader != c.cfg.Member
 	c.patience.led = leader == c.cfg.Member
@@ -141,7 +152,7 @@ func (c *Core) noteSuccessor(leader proto.MemberID) {
 		return
 	}
 	if c.patience.active() {
-		c.patience.count = 0 // so were the others, and they have seen a long silence
+		c.patience.count = 0 // the others were backing off too, so they must have seen a long silence
 	}
 	c.countShortSilence()
 	for _, id := range c.voterIDs() {

@@ -6,10 +6,11 @@ import (
 	"troupe/proto"
 )
 
-// downPeers are the members whose process was reported gone, and that have not been reached since.
+// downPeers contains the members whose process was reported gone, and that have not been reachable since.
 type downPeers map[proto.MemberID]bool
 
-// forgetReturned runs at each tick.
+// forgetReturned removes the members from c.down that are reachable again or have left the cluster. It runs at each
+// tick.
 func (c *Core) forgetReturned() {
 	maps.DeleteFunc(c.down, func(id proto.MemberID, _ bool) bool { return !c.gone(id) || c.members.Member(id) == nil })
 }

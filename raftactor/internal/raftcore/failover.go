@@ -12,56 +12,63 @@ import (
 )
 
 const (
-	// FailoverPauseElections is the number of election timeouts between two fast failovers of one member. It limits what
-	// a flapping proxy in front of a living leader can cost.
+	// FailoverPauseElections is the least number of election timeouts between two failovers that a member begins because
+	// of a PeerDown. It limits the harm of a flapping proxy in front of a healthy leader.
 	FailoverPauseElections = 10
-	// FailoverUnitsPerTick puts delays in tenths of a heartbeat interval, which operators tune to the round-trip time.
+	// FailoverUnitsPerTick sets the unit of the failover delays below to a tenth of a heartbeat interval. Operators tune
+	// that interval to the round-trip time.
 	FailoverUnitsPerTick = 10
-	// failoverFirstDelay lets the other followers notice too; until then they ignore pre-votes.
+	// failoverFirstDelay is the wait between a PeerDown and the first campaign. It lets the other followers notice the
+	// loss of the leader too, because they ignore pre-votes until they have.
 	failoverFirstDelay = 1
-	// failoverSilenceDelay is one tick. The first tick of a silence comes early by up to that much, on every follower.
+	// failoverSilenceDelay is the wait, of one tick, between the leader's timeout and the first campaign. On every
+	// follower, the first tick after the leader's last message comes early by up to that much.
 	failoverSilenceDelay = FailoverUnitsPerTick
-	// failoverStagger separates the campaigns of two members, which would split the vote.
+	// failoverStagger separates the campaigns of two members. Simultaneous campaigns would split the vote.
 	failoverStagger = 5
-	// failoverYield is the time left to another member's campaign.
+	// failoverYield is how long a member postpones its own campaign once it supports another member's campaign.
 	failoverYield = 30
 )
 
-// failover is the state of a ranked campaign, which begins when the leader's process is gone, or when the leader has
-// been silent for the election timeout.
+// failover is the state of a fast election, in which the voters campaign one after the other in the order of their
+// IDs. A failover begins when the leader's process is reported gone, or when the leader has sent nothing for the
+// election timeout.
 //
-// It only shortens the wait: the campaign is an ordinary pre-vote, which followers that still hear the leader ignore.
+// A failover only shortens the wait. Each campaign is an ordinary pre-vote, and followers that still get messages
+// from the leader ignore it.
 type failover struct {
-	// leader was heard last, in heardIn, and silence ticks ago.
+	// leader is the sender of the last append or heartbeat, and heardIn is that message's term. silence counts the ticks
+	// since that message.
 	leader  proto.MemberID
 	heardIn proto.Term
 	silence int
-	// extra is how much longer than the election timeout this silence may last (electionbackoff.go).
+	// extra is how many ticks beyond the election timeout this member waits for the leader (electionbackoff.go).
 	extra int
-	// reportedDown says that the leader has been reported down since.
+	// reportedDown means that the leader has been reported down since its last message.
 	reportedDown bool
 
-	// term is the lost leader's, and 0 while there is no failover.
+	// term is the term of the lost leader, or 0 while there is no failover.
 	term proto.Term
-	// until is the tick at which raft's own timer takes over, and next the earliest tick at which another report counts.
+	// until is the tick at which the campaigns end and raft's own election timer takes over. next is the earliest tick
+	// at which another PeerDown may begin a failover.
 	until, next int
-	// turn identifies the timer that counts.
+	// turn is the number of the newest campaign timer. A CampaignTurn with another number is ignored.
 	turn int
-	// stagger is this member's delay behind the first in rank.
+	// stagger is how much later this member campaigns than the connected voter with the lowest ID.
 	stagger int
-	// supported is the member that this one has yielded to until its own next turn, or 0.
+	// supported is the member whose campaign this member supports until its own next campaign, or 0.
 	supported uint64
-	// inDoubt are the proposals that were forwarded to a leader that is down, and cannot be repeated.
+	// inDoubt are the proposals that were forwarded to a leader that is down, and that cannot safely be proposed again.
 	inDoubt []*Propose
 }
 
 type (
-	// PeerDown says that a member's process is gone. Lane Control; may be dropped.
+	// PeerDown reports that a member's process is gone. It is sent in lane Control, and may be dropped.
 	PeerDown struct{ ID proto.MemberID }
-	// CampaignTurn is the timer of a failover.
+	// CampaignTurn is sent by the timer of an ArmCampaign, when it is this member's turn to campaign.
 	CampaignTurn struct{ Turn int }
 
-	// ArmCampaign asks for a CampaignTurn after a delay.
+	// ArmCampaign asks for a CampaignTurn after Delay/FailoverUnitsPerTick ticks.
 	ArmCampaign struct{ Turn, Delay int }
 	// NoteFailover logs and counts the beginning of a failover.
 	NoteFailover struct{ Leader proto.MemberID }
@@ -94,7 +101,8 @@ func (c *Core) onPeerDown(id proto.MemberID) {
 	c.beginFailover(id, proto.Term(status.GetTerm()), failoverFirstDelay)
 }
 
-// hear takes each message that raft is given. One from the lost leader ends the failover.
+// hear is called with each peer message that is passed to raft. An append or a heartbeat resets the count of ticks
+// without a leader, unless its term is outdated. If it comes from the lost leader, it also ends the failover.
 func (f *failover) hear(m *raftpb.Message, extra int) {
 	term := proto.Term(m.GetTerm())
 	if !fromLeader(m) || term < f.heardIn {
@@ -109,9 +117,10 @@ func (f *failover) hear(m *raftpb.Message, extra int) {
 	}
 }
 
-// countSilence runs for each tick. At the election timeout raft begins to answer pre-votes, and would
-// campaign at a random time within another timeout. The ranked campaign takes the beginning of that time. It is never
-// earlier than raft's could be, so it is safe for leases under any leader, etcd included.
+// countSilence counts one tick without a message from the leader, and begins a failover at the election timeout, or
+// later during a back-off. From the election timeout on, raft responds to pre-votes, and would itself campaign at a
+// random time within one more timeout. The failover campaigns at the beginning of that period. So it never campaigns
+// earlier than raft could, which makes it safe for leases under any leader, etcd included.
 func (c *Core) countSilence() {
 	f := &c.failover
 	f.silence++
@@ -129,7 +138,7 @@ func (c *Core) countSilence() {
 	}
 }
 
-// beginFailover arms this member's first campaign. The connected voters take turns in the order of their IDs.
+// beginFailover schedules this member's first campaign. The connected voters take turns in the order of their IDs.
 func (c *Core) beginFailover(lost proto.MemberID, term proto.Term, delay int) {
 	f := &c.failover
 	f.term = term
@@ -150,7 +159,8 @@ func (c *Core) campaignAfter(delay int) {
 	c.emit(ArmCampaign{Turn: c.failover.turn, Delay: delay * c.cfg.HeartbeatTicks})
 }
 
-// failingOver reports whether the lost leader has neither come back nor has a real election begun.
+// failingOver reports whether a failover is in progress: the lost leader has not come back, no election has raised
+// the term, and failover.until has not been reached.
 func (c *Core) failingOver() bool {
 	if c.failover.term == 0 || c.now >= c.failover.until {
 		return false
@@ -159,7 +169,9 @@ func (c *Core) failingOver() bool {
 	return proto.Term(status.GetTerm()) == c.failover.term
 }
 
-// onCampaignTurn campaigns, and again when all others have had their turn: a pre-vote that came early got no answer.
+// onCampaignTurn starts a pre-vote, unless this member is a learner or its disk is unresponsive. It also schedules
+// another attempt for when all other voters have had their turn, because peers ignore a pre-vote that comes too
+// early.
 func (c *Core) onCampaignTurn(turn int) {
 	if turn != c.failover.turn || !c.failingOver() {
 		return
@@ -171,9 +183,10 @@ func (c *Core) onCampaignTurn(turn int) {
 	c.campaignAfter(max(1, len(c.conf.GetVoters())-1) * failoverStagger)
 }
 
-// admitPreVote keeps two campaigns of a failover apart. Raft grants any number of pre-votes, and two winners would
-// split the real vote, so this member supports one campaign at a time and gives up its own for it. If both are under
-// way with equal logs, the lower ID wins.
+// admitPreVote reports whether a pre-vote request or response may be passed to raft. Raft grants any number of
+// pre-votes, so two members could both win theirs, and then split the real vote. During a failover, this member
+// therefore supports one campaign at a time, and gives up its own campaign for it. If two members with equal logs
+// campaign at once, the lower ID wins.
 func (c *Core) admitPreVote(m *raftpb.Message) bool {
 	if !c.failingOver() {
 		return true
@@ -198,13 +211,16 @@ func (c *Core) admitPreVote(m *raftpb.Message) bool {
 	return true
 }
 
-// spareUndelivered keeps the proposals that provably never reached the lost leader: they are proposed again.
+// spareUndelivered removes the proposals from inDoubt that the transport has returned. They provably never reached
+// the lost leader, and are proposed again.
 func (f *failover) spareUndelivered() {
 	f.inDoubt = slices.DeleteFunc(f.inDoubt, func(m *Propose) bool { return m.Entry != nil })
 }
 
-// endFailover answers the proposals in doubt once the successor's first entry is applied, which saves their clients the
-// request timeout. Their outcome is unknown: a leader that is alive after all may still pass them on.
+// endFailover ends the failover once an entry of a later term is applied, or all proposals in doubt have timed out.
+// In the first case it fails the proposals in doubt, so that their clients need not wait for the request timeout. The
+// outcome of those proposals is unknown: if the old leader is alive after all, it may still forward them to the new
+// leader.
 func (c *Core) endFailover() {
 	f := &c.failover
 	switch {

@@ -8,34 +8,39 @@ import (
 	"troupe/proto"
 )
 
-// A follower does not apply a term's first, empty entry alone while committed entries behind it are on their way.
+// A follower does not apply the empty first entry of a term alone while committed entries after it are on their way.
 //
-// Responses name the term of the last applied entry, and clients such as Patroni trust a member that names the newest
-// term. A member that returns from a partition can get that entry alone, in the new leader's first probe. The next
-// append brings the writes that it has missed, and commits them all. etcd applies them together. Here raft gives out
-// only durable entries, so the member would show old data with the new term for one sync.
+// The header of a response contains the term of the last applied entry, and clients such as Patroni trust a member
+// that reports the newest term. Suppose m3 returns from a partition. The new leader's first probe may bring m3 only
+// the term's empty entry. The next append brings the writes that m3 has missed, and commits them all. etcd applies
+// them together. In troupe, raft releases only durable entries for apply, so m3 would serve old data with the new
+// term for the duration of one sync.
 //
-// A heartbeat can also overtake that append. It commits only what the follower has acknowledged, and so does not tell
-// whether more is committed. An append does, and a follower that is not paused gets one with every new commit index.
+// A heartbeat can also overtake that append. A heartbeat commits only what the follower has acknowledged, so it does
+// not show whether more is committed. An append does show that, and the leader sends one with every new commit index,
+// unless it has paused replication to the follower.
 //
-// Only the empty entry waits, and it goes to apply with the next entry that raft gives out. What needs raft's applied
-// index to pass it waits as long, such as a read at that index. A member whose missed writes come in several appends,
-// or as a snapshot, can still show old data with the new term.
+// Only the empty entry waits, and it goes to the apply actor together with the next entry that raft releases.
+// Anything that needs the empty entry to be applied, such as a read at its index, waits just as long. A member whose
+// missed writes come in several appends, or as a snapshot, can still serve old data with the new term.
 
-// firstEntryTicksMax is how long a first entry waits for the leader's append, which may be lost.
+// firstEntryTicksMax is how long the empty first entry of a term waits for the leader's next append, which may have
+// been lost.
 const firstEntryTicksMax = 2
 
-// firstEntry is the last such entry with which raft has ended a group of committed entries.
+// firstEntry describes the most recent empty first entry of a term that came last in a group of committed entries.
 type firstEntry struct {
 	index uint64
-	// givenAt is the tick in which raft gave it out.
+	// givenAt is the tick at which raft released the entry for apply.
 	givenAt int
-	// until is the WAL append that has the committed entries behind it; 0 while none are known. The wait ends with
-	// that append, since raft may give out no more while too many bytes are not applied.
+	// until is the sequence number of the WAL append that holds the committed entries after this entry, or 0 while no
+	// such entries are known. The wait ends when that append is durable. It must not depend on raft releasing more
+	// entries, because raft may release none while too many bytes are unapplied.
 	until uint64
 }
 
-// holdWithFirstEntryApart is hold, but makes a work of its own of a first entry that may have to wait.
+// holdWithFirstEntryApart is like hold. But if this member does not lead and entries ends with the empty first entry
+// of a term, that entry gets its own ApplyWork, so that it can wait alone.
 func (c *Core) holdWithFirstEntryApart(entries []*raftpb.Entry) (confs int) {
 	n := len(entries) - 1
 	last := entries[n]
@@ -50,7 +55,7 @@ func (c *Core) holdWithFirstEntryApart(entries []*raftpb.Entry) (confs int) {
 	return confs + c.hold(entries[n:])
 }
 
-// firstEntryWaits reports whether the last work that is held must not go to apply yet.
+// firstEntryWaits reports whether the last held ApplyWork is a term's empty first entry that must not be applied yet.
 func (c *Core) firstEntryWaits() bool {
 	q := &c.applies
 	if q.given != q.first.index {

@@ -9,21 +9,23 @@ import (
 	"troupe/proto"
 )
 
-// Before a leader names a read's index, it must know that nobody had replaced it when the read began. Raft proves that
-// with a round of heartbeats: each member that answers was still in the leader's term afterwards, and a successor would
-// have needed the vote of one of them.
+// Before a leader returns a read index, it must know that no other leader had replaced it when the read began. Raft
+// proves that with a round of heartbeats. Each member that responds was still in the leader's term after the read
+// began, and a new leader would have needed the vote of one of those members.
 //
-// A follower that asks gives the same proof for itself, because raft makes it ignore an answer from an earlier term
-// than its own. With two or three voters, it and the leader are a majority. The leader then answers at once, which
-// saves four of the read's six messages and one of its two round trips.
+// A follower that requests a read index gives the same proof for itself, because raft makes it ignore a response from
+// a term before its own. With two or three voters, that follower and the leader are a majority. The leader then
+// responds at once, which saves four of the read's six messages and one of its two round trips.
 //
-// Suppose m1 leads in term 5, m3 has been elected in term 6, and m2 asks m1. m3 has needed the vote of m1 or of m2. In
-// the first case m1 no longer leads, and does not answer. In the second, m2 drops the answer, and asks m3.
+// Suppose m1 leads in term 5, m3 has been elected in term 6, and m2 asks m1 for a read index. m3 needed the vote of
+// m1 or of m2. If m1 voted for m3, m1 has stepped down and does not respond. If m2 voted for m3, m2 drops m1's
+// response and asks m3.
 
 // votersForPairMax is the largest number of voters among which two are a majority.
 const votersForPairMax = 3
 
-// respondAtOnce answers a follower's read round without heartbeats, if it can.
+// respondAtOnce responds to a follower's MsgReadIndex without a round of heartbeats if that is safe, and reports
+// whether it has responded.
 func (c *Core) respondAtOnce(m *raftpb.Message) bool {
 	status := c.node.BasicStatus()
 	if status.RaftState != raft.StateLeader || !c.formsMajorityWith(m.GetFrom()) {

@@ -14,10 +14,12 @@ import (
 	"troupe/raftactor/internal/walactor"
 )
 
-// forwardedQueue holds the proposals of other members until raft takes them, normally at the end of the turn, in one
-// append with this member's own. Raft drops a proposal in silence while there is no leader or leadership is being
-// transferred, and a membership change while another is pending; waiting here saves the proposer a timeout. Each is
-// given to raft at most once.
+// forwardedQueue holds the proposals that other members have forwarded, until raft can take them. Normally that is at
+// the end of the turn, in one append with this member's own proposals.
+//
+// Raft silently drops a proposal while there is no leader or during a leadership transfer, and drops a membership
+// change while another is pending. Waiting in this queue saves the proposer a timeout in those cases. Each proposal
+// is passed to raft at most once.
 type forwardedQueue struct {
 	waiting []forwardedEntry
 	bytes   int64
@@ -25,13 +27,14 @@ type forwardedQueue struct {
 
 type forwardedEntry struct {
 	entry *raftpb.Entry
-	// deadline is the tick by which its proposer has given up.
+	// deadline is the tick by which the proposer will have timed out.
 	deadline int
-	// term is the proposer's mark: only the leader of that term may append it. Without one, it is relayed to any leader.
+	// term is the term with which the proposer marked the entry (repeat.go). Only the leader of that term may append the
+	// entry. If term is 0, the entry may be relayed to any leader.
 	term proto.Term
 }
 
-// remove takes out the entries for which gone is true, asking in order of arrival.
+// remove removes the entries for which gone returns true. It calls gone in the order of arrival.
 func (q *forwardedQueue) remove(gone func(forwardedEntry) bool) {
 	q.waiting = slices.DeleteFunc(q.waiting, func(f forwardedEntry) bool {
 		if !gone(f) {
@@ -47,8 +50,8 @@ func (q *forwardedQueue) add(f forwardedEntry) {
 	q.bytes += int64(logentry.Bytes(f.entry))
 }
 
-// onForwarded queues the proposals of another member. The protocol has no way to refuse one: what can neither fit nor
-// wait is dropped, and its proposer times out.
+// onForwarded queues the proposals of another member. Raft's protocol has no way to reject a proposal. So a proposal
+// that neither fits into the WAL nor can wait for space is dropped, and its proposer times out.
 func (c *Core) onForwarded(m *raftpb.Message) {
 	for _, e := range m.GetEntries() {
 		switch f := (forwardedEntry{e, c.now + c.cfg.RequestTicks, proto.Term(m.GetTerm())}); {
@@ -60,8 +63,9 @@ func (c *Core) onForwarded(m *raftpb.Message) {
 	}
 }
 
-// hasSpaceForForwarded applies the WAL's reserve to a forwarded proposal as to a local one. The request is decoded only
-// when the answer depends on it.
+// hasSpaceForForwarded reports whether a forwarded proposal fits into the WAL. As with a local proposal, the kind of
+// request decides how much of the WAL's reserve it may use. The request is decoded only if it does not fit without
+// the reserve.
 func (c *Core) hasSpaceForForwarded(e *raftpb.Entry) bool {
 	bytes := int64(logentry.Bytes(e))
 	if c.claimRoom(bytes, walactor.UseClient) {
@@ -71,17 +75,19 @@ func (c *Core) hasSpaceForForwarded(e *raftpb.Entry) bool {
 	return !logentry.IsConfChange(e) && err == nil && r != nil && c.claimRoom(bytes, useOf(&Propose{Request: r}))
 }
 
-// takeForwarded removes and returns the forwarded proposals that raft takes now. leaderTerm is the term in which this
-// member leads, or 0. Proposals that are marked with another term are dropped: their proposers repeat them.
+// takeForwarded removes and returns the forwarded proposals that raft can take now. leaderTerm is the term in which
+// this member leads, or 0 if it does not lead. A proposal that is marked with another term is dropped, and its
+// proposer will send it again.
 func (c *Core) takeForwarded(leaderTerm proto.Term) []*raftpb.Entry {
 	leads := leaderTerm != 0
 	entries := make([]*raftpb.Entry, 0, len(c.forwarded.waiting)+len(c.proposals.queued))
-	unapplied := int64(-1) // counted for the first large entry
+	unapplied := int64(-1) // unapplied bytes in the log; computed at the first large entry
 	c.forwarded.remove(func(f forwardedEntry) bool {
 		if f.term != 0 && f.term != leaderTerm {
 			return true
 		}
-		// Followers may apply sooner than their leader, and so send more than raft takes: it would drop the whole batch.
+		// Followers may apply sooner than their leader, and so forward more bytes than raft accepts. Raft would then drop
+		// the whole batch, so large entries wait here until the leader has applied more.
 		if size := len(f.entry.GetData()); leads && size > limits.WindowFreeBytes {
 			if unapplied < 0 {
 				unapplied = c.log.bytesAfter(uint64(c.consumed))
@@ -104,41 +110,46 @@ func (c *Core) takeForwarded(leaderTerm proto.Term) []*raftpb.Entry {
 	return entries
 }
 
-// uncheckedMark is the Index of a proposed change whose proposer runs with --strict-reconfig-check=false. A proposal
-// otherwise has none, and every leader overwrites it when it appends the entry.
+// uncheckedMark is put into the Index of a forwarded membership change if the proposer runs with
+// --strict-reconfig-check=false. A proposed entry otherwise has no Index, and every leader overwrites the field when
+// it appends the entry.
 const uncheckedMark = 1
 
-// permitsForwarded repeats the checks of another member's change, whose proposer may have seen an older membership.
+// permitsForwarded reports whether the leader may append a membership change that another member has forwarded. It
+// repeats the proposer's checks, because the proposer may have seen an older membership.
 //
-// Suppose m1 leads four voters, of which m4 is down, and m2 and m3 each remove themselves at once. Both see three
-// voters that answer, and so a quorum without them. Only m1 sees that the second change would leave m1 and m4.
+// Suppose m1 leads four voters, of which m4 is down, and m2 and m3 remove themselves at the same time. Each of them
+// sees three reachable voters, and so a quorum without itself. Only m1 sees that the second change would leave just
+// m1 and m4.
 //
-// A change that fails waits, until it passes or its proposer has given up. The leader may have reached a new voter a
-// moment later than the proposer has, and must not make an operator's next step time out for that.
+// A change that fails the checks stays queued until it passes or its proposer has timed out. The leader may have
+// connected to a new voter a moment later than the proposer did, and that must not make an operator's next step time
+// out.
 func (c *Core) permitsForwarded(e *raftpb.Entry) bool {
 	cc := &raftpb.ConfChange{}
 	actors.Must(pb.Unmarshal(e.GetData(), cc) == nil, "a validated conf change cannot be decoded")
 	context, err := membership.ValidateConfChange(c.members, cc, c.cfg.LearnersMax)
 	if err != nil {
-		return true // it changes nothing, and its proposer learns the reason when it applies the entry
+		return true // the invalid change has no effect, and its proposer gets the error when it applies the entry
 	}
 	ch := &MemberChange{Kind: cc.GetType(), ID: proto.MemberID(cc.GetNodeId()), Promotes: context.IsPromote,
 		forwarded: true}
 	return c.changeError(ch, c.cfg.Strict && e.GetIndex() != uncheckedMark) == nil
 }
 
-// onUndelivered takes back this member's proposals that never left it. They wait for the next tick, because the leader
-// that could not be reached is still the only one known. Membership changes are left to their timeout: their checks
-// would be out of date.
+// onUndelivered takes back this member's proposals that the transport could not deliver. They are queued again at the
+// next tick, not at once, because the unreachable leader is still the only known leader. A membership change is not
+// queued again, because its checks would be out of date. It is left to time out.
 //
-// A message can come back after its proposals were repeated in a later term. Its mark tells it from that attempt.
+// A message can be returned after its proposals were already repeated in a later term. The term with which the
+// message is marked then differs from attemptTerm, and the returned copy is ignored.
 func (c *Core) onUndelivered(returned *raftpb.Message) {
 	mark := proto.Term(returned.GetTerm())
 	for _, e := range returned.GetEntries() {
 		switch m := c.proposals.proposerOf(e); {
 		case m == nil || m.Entry != nil:
 		case m.change != nil && m.abandoned():
-			c.dropAbandoned(m) // the next change need not wait for its timeout
+			c.dropAbandoned(m) // so that the next change need not wait until this change times out
 		case m.change == nil && m.attemptTerm == mark:
 			m.Entry = e
 			c.undelivered = append(c.undelivered, m)
@@ -146,7 +157,8 @@ func (c *Core) onUndelivered(returned *raftpb.Message) {
 	}
 }
 
-// sweepForwarded runs at each tick: it queues undelivered proposals again and forgets forwarded ones that are too old.
+// sweepForwarded queues this member's undelivered proposals again, and drops forwarded proposals whose deadline has
+// passed. It runs at each tick, and when a new leader becomes known.
 func (c *Core) sweepForwarded() {
 	for _, m := range c.undelivered {
 		if !m.done {

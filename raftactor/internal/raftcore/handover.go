@@ -7,14 +7,16 @@ import (
 	"troupe/raftactor/internal/placement"
 )
 
-// When a leader hands over by itself. Package placement ranks the voters, and the reasons below say which of them would
-// do. A leader that stops takes the best of all, and MoveLeader names its own (transfer.go).
+// This file decides when a leader transfers leadership on its own initiative. Package placement ranks the voters, and
+// the table of reasons below selects the acceptable ones. A leader that shuts down picks the best of all voters, and
+// a MoveLeader request names its transferee. Those two cases are in transfer.go.
 
-// handOverRetryElections is the usual time between attempts in one term, in election timeouts. Proposals wait during
-// the first of them.
+// handOverRetryElections is the usual time between two attempts to transfer leadership in one term, in election
+// timeouts. Proposals wait during the first of those timeouts.
 const handOverRetryElections = 3
 
-// reasons are in the order of their urgency. The first that holds and finds a voter wins.
+// reasons lists the reasons to transfer leadership, most urgent first. The leader acts on the first reason that holds
+// and that accepts some voter as the transferee.
 var reasons = [...]struct {
 	holds   func(*Core) bool
 	accepts func(*Core, placement.Follower) bool
@@ -22,7 +24,7 @@ var reasons = [...]struct {
 	note           func(c *Core, to proto.MemberID)
 	retryElections int
 }{
-	{ // The leader has no state machine. Another voter without one may still have a longer WAL.
+	{ // The leader has no state machine. Another log-only voter may still have a WAL that reaches further back.
 		holds: func(c *Core) bool { return c.machineless },
 		accepts: func(c *Core, f placement.Follower) bool {
 			_, reported := c.disk.sound[f.ID]
@@ -31,19 +33,19 @@ var reasons = [...]struct {
 		note:           func(c *Core, to proto.MemberID) { c.emit(NoteLogOnly{Member: to}) },
 		retryElections: handOverRetryElections,
 	},
-	{ // Its disk is slow. A full one is worse, but unlike a stalled one it still lets a leader renew leases.
+	{ // The leader's disk is slow. A full disk is worse, but unlike a stalled disk it lets a leader renew leases.
 		holds:          (*Core).slowerThanOthers,
 		accepts:        func(c *Core, f placement.Follower) bool { return f.Sound || c.stalled() },
 		note:           (*Core).noteSlowLeader,
 		retryElections: stepDownElections,
 	},
-	{ // Its disk is full, which would stop the writes of the whole cluster.
+	{ // The leader's disk is full, which would stop the writes of the whole cluster.
 		holds:          (*Core).leavesForSpace,
 		accepts:        func(_ *Core, f placement.Follower) bool { return f.Sound },
 		note:           (*Core).noteFullLeader,
 		retryElections: handOverRetryElections,
 	},
-	{ // Another voter reaches more voters, or has a higher priority. No plan is due soon after any attempt.
+	{ // Another voter reaches more voters or has a higher priority. No plan is due soon after any transfer attempt.
 		holds:   func(c *Core) bool { return c.placer.plan.Due() },
 		accepts: func(c *Core, f placement.Follower) bool { return f.ID == c.placer.plan.Preferred },
 		note:    func(c *Core, _ proto.MemberID) { c.notePlan() },
@@ -55,9 +57,11 @@ type leaderState struct {
 	// tried is the last voter that was asked to take over, and retryAt the earliest time for another attempt.
 	tried   proto.MemberID
 	retryAt int
-	// holdUntil is the time until which a successor that was told to campaign may ask for this member's vote.
+	// holdUntil is the time until which proposals wait, because a transferee that was told to campaign may still ask for
+	// this member's vote.
 	holdUntil int
-	// stranded has the time since which a machineless leader's WAL is known not to reach a follower.
+	// stranded contains the followers that a log-only leader cannot bring up to date from its WAL, each with the time at
+	// which the leader found that out.
 	stranded map[proto.MemberID]int
 	// matched are the followers that have accepted an append.
 	matched map[proto.MemberID]bool
@@ -83,17 +87,18 @@ func (c *Core) handLeadershipOver() {
 	}
 }
 
-// handsOver reports whether proposals must wait for a successor.
+// handsOver reports whether proposals must wait because of a leadership transfer.
 //
-// Raft gives a transfer one election timeout from its beginning. On a slow link, the successor may need most of that to
-// catch up. If the leader then appended again, the request for its vote would depose it, and be refused for a shorter
-// log. Nobody would lead until the next election. So the successor gets an election timeout from when it is told.
-// It gets no more, or an operator who keeps asking for a dead successor would join one wait to the next.
+// Raft aborts a transfer one election timeout after it began. Suppose m1 transfers to m2 over a slow link, and m2
+// needs most of that time to catch up. If m1 then appended again, m2's vote request would depose m1, but be rejected
+// because m2's log is shorter. Nobody would lead until the next election. So proposals wait for an election timeout
+// from when m2 is told to campaign. They wait no longer than that. Otherwise an operator who keeps requesting a
+// transfer to a dead member would join one wait to the next.
 func (c *Core) handsOver(status *raft.BasicStatus) bool {
 	return status.LeadTransferee != raft.None || status.RaftState == raft.StateLeader && c.now < c.office.holdUntil
 }
 
-// successor returns the best live voter that is accepted, or 0.
+// successor returns the best-ranked live voter for which accepts returns true, or 0 if there is none.
 func (c *Core) successor(accepts func(placement.Follower) bool) proto.MemberID {
 	return c.placer.planner.Successor(c.placementView(), accepts)
 }

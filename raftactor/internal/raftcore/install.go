@@ -12,18 +12,20 @@ import (
 	"troupe/raftactor/internal/walactor"
 )
 
-// A leader's snapshot travels the way entries do:
-//
-//  1. Snapshots.Receive makes the database durable as INDEX.snap.db and offers it to raft.
-//  2. wal writes the snapshot record and a hard state that commits it. From here on a start finishes the install
-//     (FinishInstall), so raft acknowledges the snapshot and appends the entries after it.
-//  3. apply and the store switch, behind the batches they already have. Later entries are held until that is published.
-//     Without a state machine, apply only takes the membership, and the file stays for the next start.
+// A follower installs a leader's snapshot through the same actors as entries:
+//  1. Snapshots.Receive makes the database durable as INDEX.snap.db, and offers it to raft.
+//  2. The wal actor writes the snapshot record and a hard state that commits it. After a crash from here on, the next
+//     start finishes the install (FinishInstall). So raft acknowledges the snapshot, and appends the entries after
+//     it.
+//  3. The apply actor and the store switch to the snapshot, after the batches that they already have. Later entries
+//     are held until the store has published the snapshot. On a member without a state machine, the apply actor takes
+//     only the membership, and the file stays for the next start.
 
-// onOfferSnapshot steps a snapshot. Raft ignores one that is out of date or that its log already covers.
+// onOfferSnapshot passes a leader's snapshot to raft, and responds whether raft has accepted it. Raft ignores a
+// snapshot that is out of date or that its log already covers.
 func (c *Core) onOfferSnapshot(m *OfferSnapshot) {
 	taken := false
-	// A database that etcd wrote can be ahead of the commit index, and must not go back.
+	// A database that etcd wrote can be ahead of the commit index. An older snapshot must not replace it.
 	behind := uint64(m.Install.Index) > c.hard.GetCommit() && m.Install.Index <= c.published
 	if c.installing == nil && c.mayHear(m.Message) && !c.isDuplicateLeader(m.Message) && !behind {
 		before := c.restored
@@ -37,8 +39,8 @@ func (c *Core) onOfferSnapshot(m *OfferSnapshot) {
 	c.emit(RespondToOffer{m.Taken, taken})
 }
 
-// persistSnapshot restarts the log at a snapshot that raft has accepted. The responses wait for an empty append, which
-// wal completes after the snapshot record.
+// persistSnapshot restarts the log at a snapshot that raft has accepted. Raft's responses are attached to an empty
+// append, which the wal actor completes after it has written the snapshot record.
 func (c *Core) persistSnapshot(m *raftpb.Message) {
 	meta := m.GetSnapshot().GetMetadata()
 	actors.Must(len(m.GetEntries()) == 0 && c.hard.GetCommit() == meta.GetIndex(),
@@ -51,7 +53,8 @@ func (c *Core) persistSnapshot(m *raftpb.Message) {
 		Data:      m.GetSnapshot().GetData(),
 	}})
 	c.persist(nil, m.GetResponses(), false)
-	// What was sent to the leader may be inside the snapshot, where its result cannot be seen. So it is not repeated.
+	// A proposal that was sent to the leader may be part of the snapshot, where this member cannot see its result. So
+	// the proposal fails with an unknown outcome, and is not repeated.
 	for _, p := range slices.Clone(c.proposals.order[c.proposals.head:]) {
 		if !p.done && p.Entry == nil {
 			c.fail(p, rafterr.ErrTimeout)
@@ -59,7 +62,8 @@ func (c *Core) persistSnapshot(m *raftpb.Message) {
 	}
 }
 
-// handOverInstall gives apply the snapshot whose record is durable, behind all entries committed before it.
+// handOverInstall queues a snapshot whose record is durable for the apply actor, after all entries that were
+// committed before the snapshot.
 func (c *Core) handOverInstall() {
 	q, index := &c.applies, uint64(c.installing.Index)
 	q.held = append(q.held, &ApplyWork{Install: c.installing})

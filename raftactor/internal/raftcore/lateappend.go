@@ -2,14 +2,14 @@ package raftcore
 
 import "go.etcd.io/raft/v3/raftpb"
 
-// skipCommitted cuts off the entries of an append that this member has committed already, if new ones follow them.
+// skipCommitted removes the entries that this member has already committed from the append m, if m also has later
+// entries. What remains is the append that the leader would have sent from the commit index.
 //
-// Raft ignores the whole of an append that begins before the commit index. On a slow disk, answers are seconds old when
-// they leave. Suppose that a leader hears of entry 123, and sends 124 to 177, while the follower has committed 175.
-// Without 176 and 177 it would reject all later appends. The leader would learn that only after the running syncs,
-// from answers that are outdated again, and the follower's clients would time out.
-//
-// The rest is the append that the leader would send from that index.
+// Raft ignores the whole of an append that begins before the commit index. Such appends occur on a slow disk, where a
+// follower's responses are seconds old when they are sent. Suppose the leader gets an acknowledgement of entry 123,
+// and sends 124 to 177, while the follower has already committed 175. Without 176 and 177, the follower would reject
+// all later appends. The leader would learn that only after the running syncs, from responses that are outdated
+// again, and the follower's clients would time out.
 func (c *Core) skipCommitted(m *raftpb.Message) {
 	commit, after := c.hard.GetCommit(), m.GetIndex()
 	if commit <= after || commit-after >= uint64(len(m.Entries)) {

@@ -14,7 +14,8 @@ import (
 
 var errDecisionOutdated = errors.New("the cluster changed before the decision could be proposed")
 
-// LearnerView is what the promotion planner needs to know. It is empty unless this member leads and has learners.
+// LearnerView returns the input of the promotion planner. It is empty unless this member leads, has learners, has
+// applied an entry of its term, and its disk is not stalled.
 func (c *Core) LearnerView() promotion.View {
 	if len(c.conf.GetLearners()) == 0 || !c.leads() || c.publishedTerm != c.term || c.stalled() {
 		return promotion.View{}
@@ -42,7 +43,8 @@ func (c *Core) heard(id proto.MemberID) bool {
 	return heard
 }
 
-// ProposeDecision proposes an automatic change. It passes the same checks as an operator's.
+// ProposeDecision proposes a promotion or removal that the promotion planner has decided on. The change passes the
+// same checks as an operator's change.
 func (c *Core) ProposeDecision(d promotion.Decision, response proto.Answer) {
 	ch := MemberChange{ID: d.Member, Kind: raftpb.ConfChangeRemoveNode, DecidedOn: c.members}
 	context := []byte(membership.PendingReplacementContext)
@@ -54,14 +56,15 @@ func (c *Core) ProposeDecision(d promotion.Decision, response proto.Answer) {
 	c.onPropose(m)
 }
 
-// outdated reports whether an automatic change has lost its grounds while it waited for raft.
+// outdated reports whether m is an automatic membership change that was decided on facts that may have changed while
+// m waited to be passed to raft.
 func (c *Core) outdated(m *Propose) bool {
 	ch := m.change
 	return ch.DecidedOn != nil && (!c.leads() || m.Term != c.term || m.since != c.now || ch.DecidedOn != c.members ||
 		ch.Kind == raftpb.ConfChangeRemoveNode && c.heard(ch.ID))
 }
 
-// The promoter's messages. Lane Control; never dropped.
+// The messages for the automatic promotion of learners. They are sent in lane Control, and never dropped.
 type (
 	// LearnerAnswered is the result of an AskLearner. At most one per learner is outstanding.
 	LearnerAnswered struct {

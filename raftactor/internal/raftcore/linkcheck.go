@@ -10,31 +10,32 @@ import (
 	"troupe/raftactor/internal/placement"
 )
 
-// What members tell each other for placement. It rides on heartbeats and their responses, so it takes the way that
-// raft's messages take, and is absent while no priority is set, all voters answer and no transfer is recent.
+// This file has the notes (placement.Note) that members exchange so that the leader can find a better leader. A note
+// is attached to a heartbeat or a heartbeat response, so it takes the same path as raft's messages. No note is
+// attached while no priority is set, all voters respond, and no leadership transfer is recent.
 //
-// Followers do not talk to each other, and an open connection proves little. So while the leader asks for a link check,
-// they ping each other.
+// In raft, followers send each other no messages, and an open connection proves little. So while the leader asks for
+// a link check, the followers ping each other.
 
 const (
-	// pingsPerElection lets a link survive the loss of two pings.
+	// pingsPerElection is the number of pings per election timeout. With 3, a link survives the loss of two pings.
 	pingsPerElection = 3
-	// slowDiskPause is for how long a leader that handed over for its slow disk does not want leadership back. Without
-	// writes a slow disk looks sound.
+	// slowDiskPause is how long a member reports itself as not ready to lead after it has given up leadership because of
+	// a slow disk. The pause is needed because a slow disk looks healthy while there are no writes.
 	slowDiskPause = 10 * time.Minute
 )
 
-// linkCheck is a follower's search for the voters that it reaches. Times are in ticks.
+// linkCheck is the state with which a follower finds out which voters it can reach. Times are in ticks.
 type linkCheck struct {
-	// until is when the leader's last request ends.
+	// until is when the leader's last request for a link check expires. nextPing is when to send the next pings.
 	until, nextPing int
-	// pongs are those of the last election timeout.
+	// pongs holds each voter's latest pong, if it arrived within the last election timeout.
 	pongs map[proto.MemberID]pong
 }
 
 type pong struct {
 	at int
-	// unused says that the sender has no clients.
+	// unused means that the sender of the pong has no clients.
 	unused bool
 }
 
@@ -42,7 +43,8 @@ func (c *Core) checksLinks() bool {
 	return c.now < c.placer.linkCheck.until && !c.leads() && !c.isLearner()
 }
 
-// runLinkCheck runs at each tick.
+// runLinkCheck runs at each tick. It forgets old pongs and, during a link check, pings the other voting followers
+// that are not known to run etcd.
 func (c *Core) runLinkCheck() {
 	s := &c.placer.linkCheck
 	maps.DeleteFunc(s.pongs, func(_ proto.MemberID, p pong) bool { return p.at < c.now-c.cfg.ElectionTicks })
@@ -57,8 +59,9 @@ func (c *Core) runLinkCheck() {
 	}
 }
 
-// sendNote sends a ping or a pong. An older troupe member gives a ping to raft, which on a follower reads nothing but
-// the term, and ignores the message if that is its own.
+// sendNote sends a ping or a pong, in the form of a heartbeat response. An older version of troupe passes a ping to
+// raft. That is harmless: on a follower, raft reads only the message's term, and ignores the message if that is the
+// current term.
 func (c *Core) sendNote(to proto.MemberID, n placement.Note) {
 	m := &raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: new(uint64(c.cfg.Member)), To: new(uint64(to)),
 		Term: new(max(1, uint64(c.term)))}
@@ -66,7 +69,7 @@ func (c *Core) sendNote(to proto.MemberID, n placement.Note) {
 	c.send([]*raftpb.Message{m})
 }
 
-// attachNote adds this member's note to a heartbeat or a heartbeat response, if there is anything to say.
+// attachNote adds this member's note to a heartbeat or a heartbeat response, unless the note would be empty.
 func (c *Core) attachNote(m *raftpb.Message) {
 	kind := m.GetType()
 	if kind != raftpb.MsgHeartbeat && kind != raftpb.MsgHeartbeatResp || !c.places() {
@@ -108,7 +111,8 @@ func (c *Core) links() placement.Links {
 	return links
 }
 
-// readyToLead leaves out the disk's present state, which reportDisk tells.
+// readyToLead reports whether this follower is fit to take over leadership. It does not consider the current state of
+// the disk, which reportDisk sends separately.
 func (c *Core) readyToLead() bool {
 	cfg := &c.cfg.Placement
 	paused := c.disk.slowAt != 0 && time.Duration(c.now-c.disk.slowAt)*cfg.TickInterval < slowDiskPause
@@ -116,8 +120,8 @@ func (c *Core) readyToLead() bool {
 		(cfg.Serving == nil || cfg.Serving())
 }
 
-// takeNote reads what a message says about placement, and reports whether it is a ping or a pong. Raft must not see
-// those: a leader would take them for the answer to a heartbeat.
+// takeNote processes the placement note of a message, and reports whether the message is a ping or a pong. Pings and
+// pongs must not be passed to raft, because a leader would mistake them for responses to its heartbeats.
 func (c *Core) takeNote(m *raftpb.Message) (consumed bool) {
 	kind := m.GetType()
 	if kind != raftpb.MsgHeartbeat && kind != raftpb.MsgHeartbeatResp {

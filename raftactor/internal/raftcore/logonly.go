@@ -7,26 +7,28 @@ import (
 	"troupe/proto"
 )
 
-// A member that has lost its state machine is *machineless* until it exits. It votes, appends and leads as before,
-// so the loss costs no quorum. These rules differ:
-//
-//   - Entries and snapshots count as applied once apply has taken the membership from them. Nothing is published any
-//     more, so the member has no leader's duties and answers no read.
-//   - It makes no snapshot. Its WAL is the only source for followers, so all of it is kept and sent without a limit
-//     (retention.go), from wherever it overlaps a follower's log (overlap.go).
-//   - It hands leadership to a voter with a state machine as soon as one has caught up. Its heartbeat responses ask
-//     other leaders not to choose it.
-//   - If its WAL cannot help a voter, and none with a state machine has caught up, another machineless one gets a turn.
+// A member that has lost its state machine is log-only (Core.machineless) until it exits. It votes, appends and leads
+// as before, so the loss does not endanger the quorum. A log-only member differs in these ways:
+//   - Entries and snapshots count as applied once the apply actor has taken the membership from them. The store
+//     publishes nothing more, so the member runs none of a leader's periodic jobs and serves no read.
+//   - It makes no snapshot. Its WAL is its only source for followers, so the whole WAL is kept and sent without a
+//     limit (retention.go), from wherever it overlaps a follower's log (overlap.go).
+//   - As the leader, it transfers leadership to a voter with a state machine as soon as such a voter has caught up.
+//     As a follower, it asks in its heartbeat responses not to be chosen as a transferee.
+//   - If its WAL cannot bring some voter up to date, and no voter with a state machine has caught up, it transfers
+//     leadership to another log-only voter.
 
 type (
-	// MachineLost says that the state machine will publish nothing more. Lane Control; never dropped.
+	// MachineLost reports that the state machine will publish nothing more. It is sent in lane Control, and never
+	// dropped.
 	MachineLost struct{}
 
-	// Skipped says that apply is done with everything up to Index, without a state machine. Sent by apply, lane Control,
-	// after the conf changes of these entries; never dropped.
+	// Skipped reports that the apply actor, which has no state machine, has finished with all entries up to Index. The
+	// apply actor sends it in lane Control, after the ConfChanged messages of these entries. It is never dropped.
 	Skipped struct{ Index proto.Index }
 
-	// NoteLogOnly logs that a machineless leader hands over to a member or, if Stranded, cannot bring it up to date.
+	// NoteLogOnly logs that a log-only leader transfers leadership to Member or, if Stranded is set, that it cannot
+	// bring Member up to date.
 	NoteLogOnly struct {
 		Member   proto.MemberID
 		Stranded bool
@@ -37,7 +39,8 @@ func (*MachineLost) raftMessage() {}
 func (*Skipped) raftMessage()     {}
 func (NoteLogOnly) effect()       {}
 
-// onMachineLost has apply account for the work that the store was given.
+// onMachineLost makes this member log-only. It asks the apply actor for a Skipped message that covers the batches
+// that the store was already given, because the store will never publish them.
 func (c *Core) onMachineLost() {
 	if c.machineless {
 		return
@@ -48,7 +51,8 @@ func (c *Core) onMachineLost() {
 	c.retainLog()
 }
 
-// strand gives up on a follower that only a snapshot could help. Raft asks again after the pause of a failed snapshot.
+// strand makes a log-only leader give up on a follower that needs a snapshot. The snapshot counts as failed, so raft
+// tries again after the usual pause.
 func (c *Core) strand(id proto.MemberID) {
 	if _, known := c.office.stranded[id]; !known {
 		c.office.stranded[id] = c.now
@@ -57,7 +61,8 @@ func (c *Core) strand(id proto.MemberID) {
 	c.onSnapshotSent(id, false)
 }
 
-// needsOtherWAL reports whether a live voter has been stranded for some time.
+// needsOtherWAL reports whether this log-only leader has been unable to bring a live voter up to date for
+// handOverRetryElections election timeouts.
 func (c *Core) needsOtherWAL() (needs bool) {
 	c.node.WithProgress(func(raftID uint64, _ raft.ProgressType, p tracker.Progress) {
 		id := proto.MemberID(raftID)

@@ -7,20 +7,23 @@ import (
 	"troupe/raftactor/internal/walactor"
 )
 
-// overlapSearch looks for an entry that both a follower's log and a machineless leader's WAL hold.
+// overlapSearch searches for an entry that is both in a follower's log and in a log-only leader's WAL.
 //
-// A backfill begins at the follower's commit index. The WAL may begin a little later, for example at a snapshot that
-// this member has received, and the follower may hold that entry without knowing that it is committed. Other leaders
-// send a snapshot then. This one bisects: an entry that it cannot read is too old, and one that the follower rejects
+// A backfill normally begins at the follower's commit index. The leader's WAL may begin a little later, for example
+// at a snapshot that the leader once received. The follower may hold the entry at that later index without knowing
+// that it is committed. An ordinary leader sends a snapshot in this case. A log-only leader has no snapshot, so it
+// does a binary search: an entry that it cannot read from its WAL is too old, and an entry that the follower rejects
 // is too new.
 type overlapSearch struct {
-	// low and high are the first and the last entry that may be shared.
+	// low and high bound the indexes of the entries that both logs may hold, inclusively.
 	low, high uint64
-	// at is the entry that the follower is asked about. term is its term, and 0 until that has been read.
+	// at is the index that the search currently tries. term is the term of that entry, or 0 until it has been read from
+	// the WAL.
 	at, term uint64
 }
 
-// beginOverlapSearch first asks about the oldest entry in memory. The rejection tells where the follower's log ends.
+// beginOverlapSearch starts the search where the leader's log in memory begins. The follower's rejection of that
+// index shows where the follower's log ends.
 func (c *Core) beginOverlapSearch(b *backfill) {
 	b.overlap = &overlapSearch{low: b.sent + 1, high: c.log.offset, at: c.log.offset, term: c.log.offsetTerm}
 	b.checkDue = true
@@ -28,7 +31,7 @@ func (c *Core) beginOverlapSearch(b *backfill) {
 
 func (s *overlapSearch) bisect() { s.at, s.term = s.low+(s.high-s.low)/2, 0 }
 
-// onRejection narrows the search, if the follower answers the present question.
+// onRejection narrows the search if m rejects the index that the search currently tries.
 func (s *overlapSearch) onRejection(m *raftpb.Message) {
 	if m.GetIndex() == s.at && s.term != 0 {
 		s.high = min(s.at-1, m.GetRejectHint())
@@ -36,7 +39,8 @@ func (s *overlapSearch) onRejection(m *raftpb.Message) {
 	}
 }
 
-// searchOverlap takes the next step, and reports whether an overlap is still possible. done is the last read.
+// searchOverlap takes the next step of the search, and reports whether an overlap is still possible. done is the WAL
+// read that has finished in this turn, if any.
 func (c *Core) searchOverlap(b *backfill, done pendingRead) bool {
 	s := b.overlap
 	switch {

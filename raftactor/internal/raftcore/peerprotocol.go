@@ -9,22 +9,23 @@ import (
 	"troupe/raftactor/internal/rafterr"
 )
 
-// The messages that the transport sends to the raft actor, beside Receive.
+// The messages that the transport sends to the raft actor, in addition to Receive.
 type (
-	// Unreachable says that a message to a member was dropped. Lane Control; may be dropped.
+	// Unreachable reports that a message to a member was dropped. It is sent in lane Control, and may be dropped.
 	Unreachable struct{ ID proto.MemberID }
 
-	// Undelivered returns a MsgProp that provably did not arrive. Lane Normal; may be dropped.
+	// Undelivered returns a MsgProp that provably did not arrive. It is sent in lane Normal, and may be dropped.
 	Undelivered struct{ Receive }
 
-	// SnapshotSent says how the sending of a snapshot ended. Lane Control; never dropped.
+	// SnapshotSent reports whether a snapshot was delivered. It is sent in lane Control, and never dropped.
 	SnapshotSent struct {
 		To        proto.MemberID
 		Delivered bool
 	}
 
-	// OfferSnapshot is a MsgSnap whose database is durable and checked. Lane Control, one at a time. Answered exactly
-	// once: true if raft installs it, and then the database file is no longer the sender's.
+	// OfferSnapshot offers raft a MsgSnap whose database is durable and has been checked. Offers are sent in lane
+	// Control, one at a time. Taken gets exactly one response. If that is true, raft installs the snapshot, and the
+	// sender of the offer must leave the database file alone.
 	OfferSnapshot struct {
 		Message *raftpb.Message
 		Install *proto.Install
@@ -36,11 +37,11 @@ func (*Unreachable) raftMessage()   {}
 func (*SnapshotSent) raftMessage()  {}
 func (*OfferSnapshot) raftMessage() {}
 
-// Abort says that raft never saw the snapshot.
+// Abort fails an offer that raft never saw.
 func (m *OfferSnapshot) Abort(err error) { m.Taken.Fail(rafterr.FromRuntime(err)) }
 
-// AppendBytes is what the message counts against limits.InboxPeerBytesMax. Heartbeats, votes and responses count
-// nothing.
+// AppendBytes returns the size with which the message counts against limits.InboxPeerBytesMax. That is the size of
+// the entries for a MsgApp, and 0 for heartbeats, votes, responses and all other messages.
 func (m *Receive) AppendBytes() int64 {
 	if m.Message.GetType() != raftpb.MsgApp {
 		return 0

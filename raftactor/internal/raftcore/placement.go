@@ -12,24 +12,26 @@ import (
 	"troupe/raftactor/internal/placement"
 )
 
-// The leader's side of placement: it gives the planner its view at each tick. handover.go carries out the plan, and
-// linkcheck.go has what members tell each other for that.
+// This file is the leader's side of placement, the search for a voter that would be a better leader. At each tick,
+// the leader passes its view of the cluster to the planner. handover.go carries out the resulting plan, and
+// linkcheck.go has the notes that members exchange for that view.
 
-// PlacementConfig configures the search for a better leader. Without a TickInterval there is none.
+// PlacementConfig configures the search for a better leader. The search is off if TickInterval is 0.
 type PlacementConfig struct {
 	TickInterval time.Duration
 	// Priority is --leader-priority.
 	Priority uint16
-	// Serving, if set, reports whether this member serves its clients and is not stopping. It must not wait.
+	// Serving, if set, reports whether this member serves its clients and is not stopping. It must not block.
 	Serving func() bool
 	// Clients is raftactor.Config.Clients.
 	Clients func() (calls uint64, open int64)
 }
 
-// transferContext marks the vote requests of a member that was handed leadership.
+// transferContext is the context that raft puts into the vote requests of a leadership transferee.
 const transferContext = "CampaignTransfer"
 
-// stayNoteGap is how long a leader must have had no reason to stay for its clients before it logs the next one.
+// stayNoteGap limits the log messages of a leader that keeps leadership for the sake of its clients. The leader logs
+// this again only after the reason has been absent for stayNoteGap.
 const stayNoteGap = time.Minute
 
 // placer is the state of placement. Times are in ticks.
@@ -39,20 +41,21 @@ type placer struct {
 	pause   placement.Pause
 	// plannedAt is the time of the last plan.
 	plannedAt int
-	// commits are the commit indexes of the last election timeout, and the one before it.
+	// commits has the samples of the commit index from the last election timeout, preceded by one older sample.
 	commits []commitSample
-	// reports are the notes of the followers' last heartbeat responses in this term.
+	// reports holds the note from each follower's last heartbeat response in this term.
 	reports   map[proto.MemberID]placement.Note
 	linkCheck linkCheck
 	load      loadMeter
-	// stayNotedUntil is the uptime until which a stay for the clients is the one that was logged.
+	// stayNotedUntil is the uptime before which a plan with proto.BlockerClients is not logged again.
 	stayNotedUntil time.Duration
 }
 
-// loadMeter measures the use of this member at each tick.
+// loadMeter measures, at each tick, how much clients use this member.
 type loadMeter struct {
 	own placement.Load
-	// forwarded counts the proposals of members that report no load, and recentlyForwarded is its increase.
+	// forwarded counts the proposals that came from members that report no load. recentlyForwarded is the increase of
+	// that count within forwardedWindow.
 	forwarded, recentlyForwarded uint64
 	callWindow, forwardedWindow  placement.Window
 }
@@ -63,14 +66,15 @@ type commitSample struct {
 }
 
 type (
-	// PublishPlacement shows the leader's new judgement, or the zero value on a member that no longer leads.
+	// PublishPlacement publishes the leader's new placement decision, or the zero value once the member has stopped
+	// leading.
 	PublishPlacement struct{ proto.Placement }
-	// NotePlacement logs and counts the beginning of a transfer to a better voter. With BlockerClients it logs why
-	// there is none.
+	// NotePlacement logs and counts the beginning of a leadership transfer to a better voter. If the blocker is
+	// proto.BlockerClients, it logs why there is no transfer instead.
 	NotePlacement struct {
 		proto.Placement
 		Priority uint16
-		// Missed are the voters that this leader does not hear.
+		// Missed lists the voters that have not responded to this leader recently.
 		Missed []proto.MemberID
 	}
 )
@@ -87,7 +91,7 @@ func (c *Core) places() bool { return c.cfg.Placement.TickInterval > 0 && !c.sol
 
 func (c *Core) uptime() time.Duration { return time.Duration(c.now) * c.cfg.Placement.TickInterval }
 
-// place runs once in each turn in which time has passed.
+// place updates the measurements for placement and, on a leader, the plan. It runs once in each turn that had a tick.
 func (c *Core) place() {
 	p := &c.placer
 	var plan placement.Plan
@@ -133,8 +137,9 @@ func (c *Core) sampleLoad() {
 	d.recentlyForwarded = d.forwardedWindow.Observe(c.now, c.cfg.ElectionTicks, d.forwarded)
 }
 
-// countForwarded stands in for the report of a learner or an etcd member. It runs during a link check only, because
-// before that nobody reports.
+// countForwarded counts the proposals of a member that reports no load, which is a learner or an etcd member. The
+// count serves as that member's load. It counts only during a link check, because no member reports its load at other
+// times.
 func (c *Core) countForwarded(m *raftpb.Message) {
 	if p := &c.placer; p.plan.LinkCheck && !p.reports[proto.MemberID(m.GetFrom())].Load.Known {
 		p.load.forwarded += uint64(len(m.GetEntries()))
@@ -149,7 +154,7 @@ func (c *Core) sampleCommit() {
 	}
 }
 
-// keepsUp reports whether an index is at least what was committed an election timeout ago.
+// keepsUp reports whether index has reached the commit index of one election timeout ago.
 func (c *Core) keepsUp(index uint64) bool {
 	return len(c.placer.commits) > 0 && index >= c.placer.commits[0].index
 }
@@ -179,7 +184,8 @@ func (c *Core) placementView() *placement.View {
 	return v
 }
 
-// noticeTransfer begins the pause on each member that takes part in a transfer, also in one that an etcd leader began.
+// noticeTransfer checks whether m belongs to a leadership transfer, which an etcd leader may have begun too. If so,
+// it resets the election back-off, and begins the pause during which placement does not move leadership again.
 func (c *Core) noticeTransfer(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgTimeoutNow || m.GetType() == raftpb.MsgVote && string(m.GetContext()) == transferContext {
 		c.patience = electionBackoff{}

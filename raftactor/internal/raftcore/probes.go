@@ -9,29 +9,33 @@ import (
 	"troupe/raftactor/internal/logentry"
 )
 
-// probeFreeBytes is the size up to which an append may be repeated at any rate: it fits a few packets.
+// probeFreeBytes is the size up to which an append may be repeated at any rate, because it fits into a few packets.
 const probeFreeBytes = 4 << 10
 
-// largeAppend is the last large append to a follower. It is forgotten when there is a sign that it was lost.
+// largeAppend describes the last append above probeFreeBytes that was sent to a follower. It is forgotten when there
+// is a sign that the append was lost. See repeatsProbe, which also defines a check.
 type largeAppend struct {
 	term, after uint64
-	// last and lastTerm identify the last entry that it or a check has carried.
+	// last and lastTerm identify the last entry that was sent, in the large append or in a later check.
 	last, lastTerm uint64
-	// followed are the indexes that it and its checks have followed, by which a rejection names them.
+	// followed has the previous-entry indexes of the large append and of its checks. A rejection identifies the rejected
+	// append by that index.
 	followed []uint64
-	// sentAt is the tick at which it, or the latest check, was sent.
+	// sentAt is the tick at which the large append, or the latest check, was sent.
 	sentAt int
 }
 
-// repeatsProbe reports whether a message repeats a large append that may still be on its way, and must be dropped.
+// repeatsProbe reports whether m must be dropped because it only repeats a large append that may still be in flight.
+// It may also shorten m.
 //
-// While raft does not know a follower's position, it answers each heartbeat response with the same append of up to
-// 1 MiB, and every read round brings such a response. On a slow link the copies queue behind the first, and delay the
-// entries that follow. So none is sent on a guess. m is turned into a check: an append with only the entries that have
-// not been sent, which the follower rejects if the others were lost. An empty check is sent once per election timeout.
+// While raft does not know a follower's position, it reacts to each heartbeat response with the same append of up to
+// 1 MiB, and every read index round causes such a response. On a slow link, the copies queue behind the first append
+// and delay the entries that follow. So no copy is sent without a sign that the first was lost. Instead, m is turned
+// into a check: an append with only those entries that have not been sent yet. The follower rejects the check if the
+// earlier entries were lost. A check without entries is sent at most once per election timeout.
 //
-// A check is an append that raft itself would send from that index. It must keep the commit index: a follower that gets
-// a membership change has to learn that the one before is committed.
+// A check is an append that raft itself would send from that index. It must keep m's commit index, because a follower
+// that gets a membership change has to learn that the previous change is committed.
 func (c *Core) repeatsProbe(m *raftpb.Message) bool {
 	if m.GetType() != raftpb.MsgApp || logentry.TotalBytes(m.GetEntries()) <= probeFreeBytes {
 		return false
@@ -56,7 +60,8 @@ func (c *Core) repeatsProbe(m *raftpb.Message) bool {
 	return false
 }
 
-// noteLostProbe forgets a large append if the follower rejects it or a check. Other rejections may be older.
+// noteLostProbe forgets a large append if the follower rejects that append or one of its checks, so that raft can
+// send the entries again. A rejection of another index is ignored, because it may be older than the large append.
 func (c *Core) noteLostProbe(m *raftpb.Message) {
 	from := proto.MemberID(m.GetFrom())
 	if m.GetType() == raftpb.MsgAppResp && m.GetReject() &&

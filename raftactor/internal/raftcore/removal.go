@@ -10,28 +10,31 @@ import (
 	"troupe/proto"
 )
 
-// A leader that applies its own removal steps down at once. If it led on, it could renew a lease that its successor
-// lets expire. But raft has then announced the commit of the removal only once, and the others may depend on it.
+// A leader that applies its own removal steps down at once. If it kept leading, it could renew a lease that the next
+// leader lets expire. But at that point raft has announced the commit of the removal only once, and the other members
+// may depend on that announcement.
 //
-// Suppose m1 leads m2 and removes itself, and that announcement is lost. m2 still counts two voters, and asks m1 for
-// its vote for ever. So m1 keeps the heartbeats that raft would have sent just before it stepped down, and repeats them
-// while it runs on. To the receiver they are late copies of one message, which raft's proof covers. They have no read
-// context, and m1 no longer leads, so the responses confirm nothing.
+// Suppose m1 leads m2 and removes itself, and the announcement is lost. m2 still counts two voters, and asks m1 for
+// its vote for ever. So m1 keeps the heartbeats that raft would have sent just before it stepped down, and repeats
+// them while it keeps running. To the receiver they are late copies of one message, which raft's safety proof covers.
+// They have no read context, and m1 has stepped down, so the responses confirm nothing.
 //
-// A member that lacks the entry gets none, since a heartbeat could only delay its vote. One that has applied the entry
-// no longer accepts messages of m1.
+// A member that lacks the removal's entry gets no such heartbeat, because the heartbeat could only delay its vote. A
+// member that has applied the removal rejects all messages from m1.
 
-// lastHeartbeatElections bounds the repeats, in election timeouts. A leader that is cut off never leads for longer.
+// lastHeartbeatElections is for how many election timeouts a removed leader repeats its last heartbeats. A leader
+// that is cut off from its followers never keeps leading for longer than that either.
 const lastHeartbeatElections = 2
 
-// lastHeartbeats are those of a leader that has removed itself.
+// lastHeartbeats holds the heartbeats that a leader repeats after it has removed itself from the cluster.
 type lastHeartbeats struct {
 	messages []*raftpb.Message
-	// until is the last tick at which they are sent.
+	// until is the last tick at which the messages are sent.
 	until int
 }
 
-// keepLastHeartbeats must see each change before raft does, which forgets its followers' positions when it steps down.
+// keepLastHeartbeats prepares c.lastHeartbeats if m removes this leader. It must be called before raft applies the
+// change, because raft forgets the followers' progress when it steps down.
 func (c *Core) keepLastHeartbeats(m *ConfChanged) {
 	if m.Change.GetType() != raftpb.ConfChangeRemoveNode || proto.MemberID(m.Change.GetNodeId()) != c.cfg.Member {
 		return
@@ -53,7 +56,7 @@ func (c *Core) keepLastHeartbeats(m *ConfChanged) {
 	}
 }
 
-// repeatLastHeartbeats runs at each tick.
+// repeatLastHeartbeats sends c.lastHeartbeats again, until they expire. It runs at each tick.
 func (c *Core) repeatLastHeartbeats() {
 	if c.now > c.lastHeartbeats.until {
 		return

@@ -12,22 +12,25 @@ import (
 	"troupe/raftactor/internal/walactor"
 )
 
-// RetainLog tells wal which old segments other members may need. Never dropped.
+// RetainLog tells the wal actor which old segments other members may need. It is never dropped.
 type RetainLog struct{ Retain walactor.Retain }
 
 func (RetainLog) effect() {}
 
-// wholeLog is the limit of a member that has no snapshot to send instead.
+// wholeLog stands for no limit on the retained WAL bytes. A log-only member uses it, because it has no snapshot that
+// it could send instead.
 const wholeLog = math.MaxInt64 / 2
 
-// catchUpBytes is how much of the WAL is kept for a member. More than a snapshot's size would not be sent.
+// catchUpBytes returns how many bytes of the WAL are kept so that the member id can catch up. Usually that is at most
+// the size of a snapshot, because a member that lacks more would be sent a snapshot.
 func (c *Core) catchUpBytes(id proto.MemberID) int64 {
 	if c.machineless {
 		return wholeLog
 	}
 	if _, ok := c.catchUp.snapshots[id]; ok {
-		// Another snapshot would leave it as far behind. A link that outruns the writes, as it must for the member to
-		// catch up at all, carries the database before as many bytes are written.
+		// The member has been sent a snapshot, and a second snapshot would leave it just as far behind. It can only catch
+		// up if its link is faster than the writes. So fewer bytes than the database has are written during the transfer,
+		// and keeping that many more is enough.
 		return min(max(c.cfg.CatchUpBytes, limits.CatchUpBytesMin), math.MaxInt64/2) + c.databaseBytes()
 	}
 	bytes := min(c.cfg.CatchUpBytes, c.snapshotBytes())
@@ -37,9 +40,10 @@ func (c *Core) catchUpBytes(id proto.MemberID) int64 {
 	return bytes
 }
 
-// backlogBytes is how much of the WAL a member that lacks so many entries is sent in place of a snapshot: whichever is
-// smaller. Up to CatchUpEntries are sent anyway, as by etcd, because a snapshot needs room for a second database and
-// can cancel the member's watches.
+// backlogBytes returns how many bytes of the WAL may be sent to the member id, which lacks the given number of
+// entries. If the member lacks more bytes, it gets a snapshot. Normally the smaller of the two is sent. But up to
+// Config.CatchUpEntries entries are preferred even to a smaller snapshot, as in etcd, because a snapshot needs disk
+// space for a second database and can cancel the member's watches. etcd is true if the member runs etcd.
 func (c *Core) backlogBytes(id proto.MemberID, entries uint64, etcd bool) int64 {
 	if _, ok := c.catchUp.snapshots[id]; ok || c.machineless {
 		return c.catchUpBytes(id)
@@ -58,8 +62,8 @@ func (c *Core) backlogBytes(id proto.MemberID, entries uint64, etcd bool) int64 
 	if !etcd {
 		return max(min(allowed, worth), least)
 	}
-	// etcd keeps appends in memory until they are applied, and applies them faster than it compacts. So they must fit
-	// under the quota, in pages that may be half empty.
+	// An etcd follower keeps appends in memory until they are applied, and applies them faster than it compacts. So the
+	// entries must fit under the quota, in database pages that may be half empty.
 	if c.cfg.QuotaBytes > 0 {
 		forEtcd = min(forEtcd, (c.cfg.QuotaBytes-c.databaseBytes())/2)
 	}
@@ -80,7 +84,7 @@ func (c *Core) noteSnapshotSent(m *raftpb.Message) {
 	c.catchUp.snapshots[proto.MemberID(m.GetTo())] = c.applies.released
 }
 
-// retainLog tells wal what to keep, if that has changed.
+// retainLog tells the wal actor which segments to keep for other members, if that has changed.
 func (c *Core) retainLog() {
 	if !c.cfg.HasTransport {
 		return
@@ -97,8 +101,9 @@ func (c *Core) retainLog() {
 	}
 }
 
-// retention works out what the other members may need. Only a leader knows their progress. The others may lead next,
-// so they keep what they have while there is no leader or a member is unreachable. A machineless member always does.
+// retention returns the part of the WAL that other members may need. A leader computes it from the followers'
+// progress. A follower does not know that progress, but may be the next leader. So it keeps what it has, within the
+// byte limit, while there is no leader or a member is unreachable. A log-only member always keeps its whole WAL.
 func (c *Core) retention() walactor.Retain {
 	if c.machineless {
 		return walactor.Retain{Bytes: wholeLog}

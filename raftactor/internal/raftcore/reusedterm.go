@@ -13,21 +13,25 @@ import (
 	"troupe/raftactor/internal/rafterr"
 )
 
-// Raft takes two entries for equal if their index and term are, because a term has one leader. A voter that returns on
-// an old copy of its volume breaks that. Suppose m2 has elected m3 in term 3. m3 appends entry 51, and is cut off. m2
-// forgets its vote and elects m1 in term 3, which commits another entry 51. When m3 is back, it would apply its own.
-// Comparing the members' data comes too late for that, because it sees only what has been applied. So:
+// Raft assumes that two entries with the same index and term are equal, because a term has only one leader. A voter
+// that returns on an old copy of its volume breaks that assumption.
 //
-//   - A member that follows one leader drops the messages of another leader of that term. Its answers would let m3
-//     commit and read.
-//   - A member exits if the leader has other data in the place of an entry that it has yet to commit. An append shows
-//     the entries that it carries. Until a follower has accepted one, the leader also adds the checksum of the entry
-//     that the append follows. Entries carry their requests' IDs, so equal ones have equal predecessors.
+// Suppose m2 has elected m3 in term 3. m3 appends entry 51, and is cut off. m2 forgets its vote and elects m1 in term
+// 3, and m1 commits a different entry 51. When m3 is back, it would apply its own entry 51. The comparison of the
+// members' data comes too late to prevent this, because it sees only what has been applied. So these rules hold:
+//   - A member that follows one leader drops the messages of another leader of the same term. Its responses would let
+//     m3 commit entries and serve reads.
+//   - A member exits if one of its uncommitted entries differs from the leader's entry with the same index and term.
+//     It compares the entries that an append carries. Until a follower has accepted an append, the leader also adds
+//     the checksum of the entry that precedes the append. Entries contain their requests' IDs, so equal entries have
+//     equal predecessors.
 //   - A voter rejects a candidate whose log ends before the voter's commit index.
 //
-// The checksum travels in the append's context, which raft does not use. A leader that sends none is believed.
+// The checksum is sent in the append's Context, which raft does not use. If a leader sends no checksum, the preceding
+// entry is assumed to match.
 
-// bootstrapTerm is that of the entries which each founder writes for itself. Programs encode them differently.
+// bootstrapTerm is the term of the entries that each initial member writes for itself. Their data is not compared,
+// because different programs encode them differently.
 const bootstrapTerm = 1
 
 // isDuplicateLeader reports whether a message comes from a second leader of this member's term.
@@ -55,7 +59,8 @@ func withoutLastTerm(m *raftpb.Message) *raftpb.Message {
 	return outdated
 }
 
-// attachChecksum tells a follower that has accepted no append yet which entry this one follows.
+// attachChecksum adds the checksum of the preceding entry to the append m, if the follower has not yet accepted an
+// append from this leader.
 func (c *Core) attachChecksum(m *raftpb.Message) {
 	if m.GetType() != raftpb.MsgApp || c.office.matched[proto.MemberID(m.GetTo())] {
 		return
@@ -65,7 +70,8 @@ func (c *Core) attachChecksum(m *raftpb.Message) {
 	}
 }
 
-// noteMatch ends the checksums for a follower. From there on it gets every entry, and compares those that it has.
+// noteMatch records that a follower has accepted an append, after which attachChecksum sends it no more checksums.
+// From there on, the follower gets every entry, and itself compares the entries that it already has.
 func (c *Core) noteMatch(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgAppResp && !m.GetReject() && c.leads() && m.GetTerm() == uint64(c.term) {
 		c.office.matched[proto.MemberID(m.GetFrom())] = true
@@ -76,8 +82,8 @@ func checksum(e *raftpb.Entry) []byte {
 	return binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(e.GetData()))
 }
 
-// failStopIfTermReused reports whether an append shows other data than an uncommitted entry with the same index and
-// term has. If so, this member leaves raft.
+// failStopIfTermReused checks whether the append m carries or follows an entry whose data differs from this member's
+// uncommitted entry with the same index and term. If so, it makes this member exit, and returns true.
 func (c *Core) failStopIfTermReused(m *raftpb.Message) bool {
 	if m.GetTerm() < uint64(c.term) || c.leads() {
 		return false
@@ -96,7 +102,8 @@ func (c *Core) failStopIfTermReused(m *raftpb.Message) bool {
 	return false
 }
 
-// uncommitted returns the entry that raft would take for a leader's entry with this index and term, and later apply.
+// uncommitted returns this member's uncommitted entry with the given index and term. Raft would assume that this
+// entry equals the leader's, and later apply it. The result is nil if there is no such entry, and for bootstrapTerm.
 func (c *Core) uncommitted(index, term uint64) *raftpb.Entry {
 	if e := c.log.entry(index); e.GetTerm() == term && term > bootstrapTerm && index > c.hard.GetCommit() {
 		return e

@@ -7,44 +7,48 @@ import (
 	"troupe/proto"
 )
 
-// What raft does about a slow WAL disk. While syncs complete, requests only wait. Three rules cover the rest:
-//
-//   - The election timer stands still while a term or vote is being synced. Otherwise no election could end on disks
-//     that need longer for a sync than the election timeout.
-//   - A leader hands over if its disk has been silent for long while the other voters commit without it, and much
-//     faster. CheckQuorum does not see the leader's own disk. If they cannot commit, they could not elect either.
-//   - A disk that has been silent for the request timeout is stalled, and requests are refused instead of timing out.
+// This file handles a slow disk under the WAL. As long as syncs complete, requests only wait. Three rules cover the
+// other cases:
+//   - The election timer stands still while a term or vote is being synced. Otherwise no election could finish on
+//     disks that need longer for a sync than the election timeout.
+//   - A leader transfers leadership if its disk has completed nothing for a long time, while the other voters commit
+//     without it, and much faster. Raft's CheckQuorum does not notice the leader's own disk. If the other voters
+//     cannot commit, the leader stays, because they could not elect a new leader either.
+//   - A disk that has completed nothing for the request timeout is stalled. Requests are then rejected instead of
+//     timing out.
 
 const (
-	// stepDownElections is the silence, in election timeouts, after which a leader may hand over. etcd's leader sends no
-	// heartbeats during a sync, and has lost its office by then.
+	// stepDownElections is for how many election timeouts a leader's disk must have completed nothing before the leader
+	// may transfer leadership. An etcd leader sends no heartbeats during a sync, and has been replaced by then.
 	stepDownElections = 2
-	// stepDownRatio is how much faster the others must be. On equal disks the leader can seem four times slower, because
-	// an append that starts a new segment takes four syncs. One more is margin for jitter and for rounding to ticks.
+	// stepDownRatio is how many times faster than the leader's disk the other voters must be before the leader transfers
+	// leadership. On equal disks the leader can seem four times slower, because an append that starts a new segment
+	// takes four syncs. The fifth is a margin for jitter and for rounding to ticks.
 	stepDownRatio = 5
 )
 
-// diskWatch is what the core remembers about its disk. Times are in ticks.
+// diskWatch is the Core's state about the disks of this member and its followers. Times are in ticks.
 type diskWatch struct {
-	// respondedAt is when wal last completed an append or a step of a snapshot.
+	// respondedAt is when the wal actor last completed an append or a step of a snapshot.
 	respondedAt int
-	// voteSeq is the append that holds the newest term and vote.
+	// voteSeq is the sequence number of the append that holds the newest term and vote.
 	voteSeq uint64
-	// others and othersKnown are othersLatency at the last tick.
+	// others and othersKnown are the results of othersLatency at the last tick.
 	others      int
 	othersKnown bool
-	// slowAt is the time of the last hand-over for a slow disk, or 0.
+	// slowAt is when this member last began a leadership transfer because of a slow disk, or 0.
 	slowAt int
-	// fullAt and fullTerm are the time and term of the last hand-over for a full disk, and fullPause the time until one
-	// in another term.
+	// fullAt and fullTerm are the time and term of the last leadership transfer because of a full disk. fullPause is how
+	// long after fullAt the member waits before it begins such a transfer in another term.
 	fullAt, fullPause int
 	fullTerm          proto.Term
 	stallNoted        bool
-	// sound are the followers whose last heartbeat response in this term did not report a bad disk.
+	// sound is true for each follower whose last heartbeat response in this term reported neither a full nor a slow
+	// disk. A follower that has not responded in this term is absent.
 	sound map[proto.MemberID]bool
 }
 
-// NoteSlowLeader logs a hand-over because of the disk.
+// NoteSlowLeader logs that the leader transfers leadership because its disk is slow.
 type NoteSlowLeader struct {
 	To             proto.MemberID
 	Silent, Others int
@@ -52,13 +56,14 @@ type NoteSlowLeader struct {
 
 func (NoteSlowLeader) effect() {}
 
-// diskSilence is the number of ticks for which the disk has had work and completed none.
+// diskSilence returns the number of ticks for which the disk has had pending work and completed none of it.
 func (c *Core) diskSilence() int { return min(c.appends.age(c.now), c.now-c.disk.respondedAt) }
 
-// stalled reports whether the disk has been silent for the request timeout.
+// stalled reports whether the disk has completed none of its pending work for the request timeout, or for the
+// election timeout if that is longer.
 func (c *Core) stalled() bool { return c.diskSilence() >= max(c.cfg.RequestTicks, c.cfg.ElectionTicks) }
 
-// noteVote remembers that the next append changes the term or the vote.
+// noteVote records the next append as diskWatch.voteSeq if the new hard state changes the term or the vote.
 func (c *Core) noteVote(next *raftpb.HardState) {
 	if next.GetTerm() != c.hard.GetTerm() || next.GetVote() != c.hard.GetVote() {
 		c.disk.voteSeq = c.appends.last + 1
@@ -66,11 +71,12 @@ func (c *Core) noteVote(next *raftpb.HardState) {
 	}
 }
 
-// SyncingVote reports whether this member takes part in an election that waits for its disk.
+// SyncingVote reports whether this member is not the leader and its newest term or vote is not durable yet.
 func (c *Core) SyncingVote() bool { return !c.leads() && c.appends.durable < c.disk.voteSeq }
 
-// holdVote keeps a granted vote until this candidate's own is durable, and reports whether it did. Raft would let the
-// other votes elect it. After a power loss it could then win the same term again, and give one index two entries.
+// holdVote delays a vote that was granted to this candidate until the candidate's own vote is durable, and reports
+// whether it delayed m. Otherwise raft would let the other votes elect the candidate. After a power loss, the member
+// could then win the same term again, and write two different entries with the same index and term.
 func (c *Core) holdVote(m *raftpb.Message) bool {
 	if m.GetReject() || c.role != raft.StateCandidate || !c.SyncingVote() {
 		return false
@@ -80,13 +86,14 @@ func (c *Core) holdVote(m *raftpb.Message) bool {
 	return true
 }
 
-// diskFull reports whether the WAL or the database cannot grow. What a lost database reported last does not count.
+// diskFull reports whether the WAL or the database cannot grow. A log-only member ignores the last state that its
+// lost database reported.
 func (c *Core) diskFull() bool {
 	return c.room.Full || !c.machineless && c.cfg.DatabaseFull != nil && c.cfg.DatabaseFull()
 }
 
-// reportDisk marks a heartbeat response if this member's disk would make it hand leadership over. Raft, and so etcd,
-// neither sets nor reads Reject in this type of message.
+// reportDisk sets Reject in a heartbeat response if this follower's disk is so full or slow that, as the leader, it
+// would transfer leadership. Raft, and so etcd, neither sets nor reads Reject in this type of message.
 func (c *Core) reportDisk(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgHeartbeatResp &&
 		(c.diskFull() || c.diskSilence() >= stepDownElections*c.cfg.ElectionTicks) {
@@ -94,14 +101,14 @@ func (c *Core) reportDisk(m *raftpb.Message) {
 	}
 }
 
-// onDiskReport reads what reportDisk wrote.
+// onDiskReport records on the leader whether a follower's heartbeat response has the flag that reportDisk sets.
 func (c *Core) onDiskReport(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgHeartbeatResp && c.leads() && proto.Term(m.GetTerm()) == c.term {
 		c.disk.sound[proto.MemberID(m.GetFrom())] = !m.GetReject()
 	}
 }
 
-// watchDisk runs once for each tick.
+// watchDisk logs the beginning and end of a stall, and updates c.disk. It runs once in each turn that had a tick.
 func (c *Core) watchDisk() {
 	if stalled := c.stalled(); stalled != c.disk.stallNoted {
 		c.disk.stallNoted = stalled
@@ -122,8 +129,9 @@ func (c *Core) leavesForSpace() bool {
 	return c.diskFull() && (c.term == d.fullTerm || c.now >= d.fullAt+d.fullPause)
 }
 
-// noteFullLeader doubles the pause each time leadership comes back: a peer may not report its disk, and each new leader
-// extends every lease.
+// noteFullLeader records a leadership transfer because of a full disk. Each time leadership comes back to this
+// member, the pause before the next such transfer doubles. Otherwise leadership could move back and forth with a peer
+// that does not report its own full disk, and each new leader extends every lease.
 func (c *Core) noteFullLeader(proto.MemberID) {
 	d := &c.disk
 	if c.term != d.fullTerm {
@@ -143,7 +151,7 @@ func (c *Core) noteSlowLeader(to proto.MemberID) {
 }
 
 // othersLatency returns how many ticks the other voters currently need to commit an entry that this leader's disk has
-// not synced. It is not known before they have committed one.
+// not synced yet. known is false until they have committed such an entry.
 func (c *Core) othersLatency() (ticks int, known bool) {
 	for i := range c.appends.waiting {
 		switch a := &c.appends.waiting[i]; {

@@ -12,27 +12,29 @@ import (
 	"troupe/raftactor/internal/rafterr"
 )
 
-// Suppose that m1 founds a cluster, which grows to m1, m2 and m3. Later m1 starts without its volume, founds a cluster
-// again, and takes a write. IDs come from the flags, and both histories begin in term 2. So when m2 leads and reaches
-// m1, raft takes their logs for equal. m1 would keep its own write, and never get the one that m2 has at that index.
+// Suppose m1 bootstraps a cluster, which grows to m1, m2 and m3. Later m1 starts without its volume, bootstraps a
+// cluster again, and accepts a write. The IDs are derived from the flags, and both timelines begin in term 2. So when
+// m2 leads and reaches m1, raft assumes that their logs are equal. m1 would keep its own write, and never get the
+// write that m2 has at that index.
 //
-// Terms cannot show this, but the membership can. While m1 is the only voter, nobody can join without an entry in its
-// log. So a leader that this log does not know has another history, and m1 exits. These prove nothing:
-//
-//   - A leader that was removed. It may be departing, or be left over after --force-new-cluster.
-//   - A request for a vote. One forgotten member without a quorum must not stop a restored cluster.
-//   - Any leader, while m1 has yet to apply a membership change, which may add that leader.
+// Terms cannot reveal this, but the membership can. While m1 is the only voter, nobody can join without an entry in
+// m1's log. So a leader that m1's log never added belongs to another timeline, and m1 exits. m1 does not exit in
+// these cases, which prove nothing:
+//   - The leader is a removed member. It may be departing, or be left over after --force-new-cluster.
+//   - The message is a vote request. One forgotten member without a quorum must not stop a restored cluster.
+//   - m1 has yet to apply a membership change, which may add that leader.
 //
 // m1's role and term do not matter, because a restart changes them.
 //
-// m1 may also run on a copy of its volume from when it was alone. It is not reported as rolled back, because a repair
-// would follow. Its files are the same as those of a member that was restored on purpose, and a repair would undo that.
+// m1 may also run on a copy of its volume from when it was alone. The error is still not ErrDataRolledBack, because a
+// repair would follow that error. m1's files look the same as those of a member that was restored on purpose, and a
+// repair would undo such a restore.
 //
-// m1 drops all other messages of unknown senders. m3 may still take m1 for the leader of term 2, and any answer would
-// keep it from electing another, or give it a read index from the wrong history.
+// m1 drops all other messages from unknown senders. m3 may still regard m1 as the leader of term 2. Any response from
+// m1 would keep m3 from electing another leader, or give m3 a read index from the wrong timeline.
 
-// refuseUnknownSender reports whether a message comes from another history. If a leader has sent it, this member
-// leaves raft.
+// refuseUnknownSender reports whether this member is the sole voter and m comes from a member that it has never
+// listed, and so from another timeline. If that sender is a leader, it also makes this member exit.
 func (c *Core) refuseUnknownSender(m *raftpb.Message) bool {
 	if !c.soleVoter() {
 		return false
@@ -58,8 +60,8 @@ func sentByLeader(m *raftpb.Message) bool {
 	return kind == raftpb.MsgApp || kind == raftpb.MsgHeartbeat || kind == raftpb.MsgSnap
 }
 
-// membersMayChange reports whether a snapshot or a membership change is still to be applied. It reads the log, since
-// c.changes knows nothing from before a restart.
+// membersMayChange reports whether a snapshot or a membership change is still to be applied. It reads the log,
+// because c.changes does not cover entries from before a restart.
 func (c *Core) membersMayChange() bool {
 	applied := max(c.applies.released, c.log.offset)
 	return c.installing != nil || slices.ContainsFunc(c.log.entries[applied-c.log.offset:], logentry.IsConfChange)
