@@ -14,10 +14,11 @@ import (
 	"troupe/raftactor/internal/wal"
 )
 
-// The members bucket is the only source of raft's configuration. The conf states in the database, in WAL snapshot
-// records and in .snap files are copies for etcd, which reads them in 3.6 and with --force-new-cluster.
+// The database's members bucket is troupe's only source of raft's configuration. The conf states in the database, in
+// WAL snapshot records and in .snap files are copies that troupe writes for etcd. etcd reads them in version 3.6 and
+// with --force-new-cluster.
 
-// SameMembers reports whether two conf states name the same voters and learners. nil names none.
+// SameMembers reports whether two conf states list the same voters and learners. A nil conf state lists none.
 func SameMembers(a, b *raftpb.ConfState) bool {
 	same := func(a, b []uint64) bool {
 		return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
@@ -25,9 +26,10 @@ func SameMembers(a, b *raftpb.ConfState) bool {
 	return same(a.GetVoters(), b.GetVoters()) && same(a.GetLearners(), b.GetLearners())
 }
 
-// SnapshotConfIsWrong reports whether the WAL's last snapshot record contradicts the members of the database, which
-// must be at or past that record. Members that an entry between the two adds, promotes or removes are not compared.
-// A record of etcd 3.4 names no members, and so contradicts nothing.
+// SnapshotConfIsWrong reports whether the members in the WAL's last snapshot record differ from the members in the
+// database. A member is left out of the comparison if an entry between the record and the database's index adds,
+// promotes or removes it. The result is false if the database is behind the record. It is also false for a record
+// that etcd 3.4 wrote, which lists no members.
 func SnapshotConfIsWrong(r *wal.Recovered, db membership.DatabaseState) bool {
 	if r.Start.Index == 0 || r.Start.ConfState == nil || db.Index < r.Start.Index {
 		return false
@@ -53,9 +55,10 @@ func SnapshotConfIsWrong(r *wal.Recovered, db membership.DatabaseState) bool {
 	return !SameMembers(unchanged(r.Start.ConfState), unchanged(membership.ConfStateOf(db.Membership)))
 }
 
-// SnapshotAtStart takes a snapshot of a database that lies within the WAL, before the actors start, and updates r. If
-// the last snapshot has the same index, the new one replaces it. After an error for which disk.Full holds, the member
-// can start from the previous snapshot.
+// SnapshotAtStart writes a .snap file and a WAL snapshot record at the database's index, and updates r. It runs
+// before the actors start, and that index must lie within the WAL. If the last snapshot has the same index, the new
+// snapshot replaces it. After an error for which disk.Full is true, the member can still start from the previous
+// snapshot.
 func SnapshotAtStart(d disk.Disk, snapDir string, l *wal.Log, r *wal.Recovered, db membership.DatabaseState) error {
 	db.Term = r.TermAt(db.Index)
 	snapshot := membership.SnapshotOf(db)
@@ -63,7 +66,8 @@ func SnapshotAtStart(d disk.Disk, snapDir string, l *wal.Log, r *wal.Recovered, 
 		return err
 	}
 	if index := uint64(db.Index); index > r.HardState.GetCommit() {
-		// etcd's commit index can be behind its database. A record beyond it would void the entries that follow.
+		// etcd's commit index can be behind its database. A snapshot record beyond the commit index would look like a
+		// leader's snapshot, and discard the entries after the record. So raise the commit index first.
 		r.HardState = &raftpb.HardState{Term: new(r.HardState.GetTerm()), Vote: new(r.HardState.GetVote()), Commit: &index}
 		if err := l.Append(r.HardState, nil); err != nil {
 			return err
@@ -77,7 +81,8 @@ func SnapshotAtStart(d disk.Disk, snapDir string, l *wal.Log, r *wal.Recovered, 
 	return nil
 }
 
-// CheckRecovered refuses a log and a file that cannot belong together.
+// CheckRecovered returns an error if the WAL and the database cannot belong together. applied and m are the
+// database's index and membership.
 func CheckRecovered(r *wal.Recovered, applied proto.Index, m *proto.Membership) error {
 	last := r.Last()
 	commit := proto.Index(r.HardState.GetCommit())

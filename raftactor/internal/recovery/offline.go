@@ -9,9 +9,10 @@ import (
 	"troupe/raftactor/internal/wal"
 )
 
-// CreateRestoredLog writes the WAL and the .snap file of a member that is restored from a backup: the bootstrap entries
-// of the new cluster, covered by a snapshot so that later members receive the database. It returns that snapshot and
-// the database's records of the new membership. members must not be empty.
+// CreateRestoredLog writes the WAL and the .snap file of a member that is restored from a backup. The WAL holds the
+// bootstrap entries of the new cluster, followed by a snapshot record that covers them. Members that join later
+// therefore get a snapshot with the restored database. CreateRestoredLog returns the snapshot record, and the writes
+// that store the new membership in the database. members must not be empty.
 func CreateRestoredLog(d disk.Disk, walDir, snapDir string, meta wal.LogMeta,
 	members []proto.Member) (wal.SnapshotRecord, []proto.BucketWrite, error) {
 	cluster, index := &proto.Membership{Members: members}, uint64(len(members))
@@ -30,7 +31,7 @@ func CreateRestoredLog(d disk.Disk, walDir, snapDir string, meta wal.LogMeta,
 	return start, append(writes, membership.ConfStateRecord(cluster)), err
 }
 
-// CreateBootstrappedLog atomically writes a founder's WAL with the bootstrap entries of its cluster.
+// CreateBootstrappedLog atomically writes the WAL of an initial member, with the bootstrap entries of its cluster.
 func CreateBootstrappedLog(d disk.Disk, walDir string, meta wal.LogMeta, members []proto.Member) error {
 	hard := &raftpb.HardState{Term: new(uint64(1)), Commit: new(uint64(len(members)))}
 	return wal.CreateRestored(d, walDir, meta, membership.BootstrapEntries(members), hard, wal.SnapshotRecord{})

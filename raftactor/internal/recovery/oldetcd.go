@@ -18,7 +18,8 @@ import (
 	"troupe/raftactor/internal/wal"
 )
 
-// ErrOldEtcd marks data of which etcd 3.5 or older keeps a part only in its v2 store.
+// ErrOldEtcd is wrapped by the errors for a data directory in which etcd 3.5 or older keeps some data only in its v2
+// store.
 var ErrOldEtcd = errors.New("cannot take over from etcd 3.5 or older")
 
 var (
@@ -29,9 +30,10 @@ var (
 const oldEtcdAdvice = "Or run `troupectl snapshot save FILE` against it, and restore that backup, which has no " +
 	"v2 keys, into new directories with `troupectl snapshot restore FILE`. The data is sound; keep it"
 
-// CheckOldEtcd refuses a data directory of etcd 3.5 or older that would open only in part. Those versions rebuild a v2
-// store from the last .snap file and the WAL, and take their members from it. troupe reads only the database, and its
-// own snapshots would replace that file.
+// CheckOldEtcd returns an error for a data directory of etcd 3.5 or older from which troupe would lose v2 keys or
+// read other members than etcd does. Those versions of etcd rebuild a v2 store from the last .snap file and the WAL,
+// and take their members from that store. troupe reads only the database, and its own snapshots would replace that
+// .snap file.
 func CheckOldEtcd(d disk.Disk, snapDir string, r *wal.Recovered, db membership.DatabaseState) error {
 	v2, err := FindV2Keys(d, snapDir, r, db)
 	if err != nil {
@@ -42,19 +44,20 @@ func CheckOldEtcd(d disk.Disk, snapDir string, r *wal.Recovered, db membership.D
 	}
 	members := v2.members
 	if members == nil {
-		return nil // there is no v2 store that the old etcd could use, so the database is all there is
+		return nil // the old etcd could not use a v2 store either, so only the database counts
 	}
 	compare := func(learnersMax int) error {
 		return compareMembers(membersAtCommit(members, r.Start.Index, r, db.Index, learnersMax),
 			membersAtCommit(db.Membership, db.Index, r, db.Index, learnersMax))
 	}
-	if compare(math.MaxInt) == nil { // the log does not say whether a second learner was refused
+	if compare(math.MaxInt) == nil { // the log does not record whether etcd rejected a second learner
 		return nil
 	}
 	return compare(1)
 }
 
-// CheckOldSnapshot is CheckOldEtcd for a leader's snapshot, whose database has the membership db.
+// CheckOldSnapshot makes the checks of CheckOldEtcd on a snapshot from a leader. db is the membership in the
+// snapshot's database.
 func CheckOldSnapshot(snapshot *raftpb.Snapshot, db *proto.Membership) error {
 	if !usesV2Store(db) {
 		return nil
@@ -75,7 +78,8 @@ func usesV2Store(m *proto.Membership) bool {
 	return known && !etcdversion.V35.Less(version)
 }
 
-// compareMembers requires a v2 store with the database's members. Nobody dials a sole member's URLs.
+// compareMembers returns an error unless the v2 store and the database list the same members, with the same roles and
+// peer URLs. The URLs of a sole member are not compared, because nobody dials them.
 func compareMembers(v2, db *proto.Membership) error {
 	describe := func(m *proto.Member) string {
 		switch {
@@ -98,15 +102,16 @@ func compareMembers(v2, db *proto.Membership) error {
 	return nil
 }
 
-// V2KeysError is the refusal of a cluster that has these v2 keys, of which there must be one.
+// V2KeysError returns the error for a cluster that troupe cannot take over because it has the given v2 keys. keys
+// must not be empty.
 func V2KeysError(keys []string) error {
 	return fmt.Errorf("%w, such as %q, and troupe has no v2 API. Start the old etcd on this directory, copy the keys "+
 		"that you need, delete them all with recursive=true, even expired ones, and turn --enable-v2 off. %s",
 		errV2Keys, strings.TrimPrefix(slices.Min(keys), "/1"), oldEtcdAdvice)
 }
 
-// membersAtCommit returns the membership that results from m and the committed conf changes after an index. applied
-// counts as committed, because etcd's commit index can be behind its database.
+// membersAtCommit returns m with the committed conf changes after the index after applied to it. All entries up to
+// applied count as committed, because etcd's commit index can be behind its database.
 func membersAtCommit(m *proto.Membership, after proto.Index, r *wal.Recovered, applied proto.Index,
 	learnersMax int) *proto.Membership {
 	commit := max(r.HardState.GetCommit(), uint64(applied))

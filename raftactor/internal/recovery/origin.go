@@ -14,16 +14,17 @@ import (
 	"troupe/raftactor/internal/wal"
 )
 
-// Origin is what a WAL shows about where its member's files come from.
+// Origin is the evidence in a WAL of how its member's data came into being.
 type Origin struct {
 	wal.Traced
-	// Joined is the index of the entry that has added the member to its cluster, or 0 if the WAL lacks that.
+	// Joined is the index of the entry that added the member to its cluster, or 0 if the WAL lacks that entry.
 	Joined proto.Index
 	// firstRequest is the ID of the oldest request in the WAL, or 0.
 	firstRequest uint64
 }
 
-// BeganAfter reports whether the WAL is complete, and its oldest request comes from a process that started after t.
+// BeganAfter reports whether no segment of the WAL has been purged, and its oldest request was issued by a process
+// that started after t.
 func (o Origin) BeganAfter(t time.Time) bool {
 	return o.Purged == 0 && logentry.IssuerStartedAfter(o.firstRequest, t)
 }
@@ -41,7 +42,7 @@ func TraceOrigin(d disk.Disk, dir string, self proto.MemberID) (o Origin, err er
 	return o, err
 }
 
-// adds reports whether an entry adds a member. The promotion of a learner does not.
+// adds reports whether e adds the member id to the cluster. The promotion of a learner does not count.
 func adds(e *raftpb.Entry, id proto.MemberID) bool {
 	var change raftpb.ConfChange
 	if !logentry.IsConfChange(e) || pb.Unmarshal(e.GetData(), &change) != nil || change.GetNodeId() != uint64(id) {

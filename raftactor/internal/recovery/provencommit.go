@@ -9,19 +9,24 @@ import (
 	"troupe/raftactor/internal/wal"
 )
 
-// A member changes its voters when it applies a change, and does not campaign while a committed one is unapplied. That
-// is safe only while its log has at most one change beyond its commit index: the majorities of two memberships overlap
-// if one change lies between them, and need not if two do.
+// A member switches to a new set of voters when it applies a membership change, and does not campaign while a
+// committed change is unapplied. That is safe only while its log has at most one change beyond its commit index. The
+// majorities of two memberships always overlap if one change lies between them, but need not overlap if two do.
 //
-// Raft keeps that true, because the append that brings a change also commits the one before. But the WAL has the
-// commit index behind the entries, so a power cut can keep the entries alone. Suppose that m3 of m1 to m3 keeps the
-// promotions of m4 and m5 in that way. It would win with the vote of m2, while m1 leads m4 and m5.
+// Raft maintains this invariant, because the append that brings a change also commits the previous change. But the
+// WAL stores the commit index after the entries, so a power cut can keep the entries and lose the commit index.
+// Suppose the voters are m1, m2 and m3, and m3 keeps the promotions of m4 and m5 in that way. m3 would win an
+// election with the vote of m2, while m1 leads m4 and m5.
 //
-// A leader appends a change only after it has applied the one before. So the later one proves that the earlier one is
-// committed. The founding entries, a restore and --force-new-cluster write several changes at once, without a leader.
-// Theirs have no request ID, and prove nothing. A part of the founding entries could leave a member as the sole voter.
+// A leader appends a change only after it has applied the previous change. So the later change proves that the
+// earlier change is committed, and a start raises the commit index accordingly.
+//
+// A bootstrap, a restore and --force-new-cluster write several changes at once, without a leader. Those changes have
+// no request ID, and prove nothing. Committing only some of the bootstrap entries could leave a member as the sole
+// voter.
 
-// CommitProven raises the commit index, in the WAL and in r, as far as the log's membership changes prove it.
+// CommitProven raises the commit index, in the WAL and in r, to the last membership change that a later change in the
+// log proves to be committed.
 func CommitProven(l *wal.Log, r *wal.Recovered) error {
 	proven := provenCommit(r.Entries)
 	if proven <= r.HardState.GetCommit() {
@@ -38,10 +43,11 @@ func CommitProven(l *wal.Log, r *wal.Recovered) error {
 	return nil
 }
 
-// committedThrough returns the hard state with a later commit index.
+// committedThrough returns a copy of r's hard state with the given, higher commit index.
 func committedThrough(r *wal.Recovered, commit uint64) *raftpb.HardState {
 	hard := &raftpb.HardState{Term: new(r.HardState.GetTerm()), Vote: new(r.HardState.GetVote()), Commit: &commit}
-	// The same cut can lose a new term. The member must not follow a leader that is older than what it has committed.
+	// The power cut that lost the commit index can also have lost a new term. Restore the term, because the member must
+	// not follow a leader whose term is older than an entry that the member has committed.
 	if term := uint64(r.TermAt(r.Last())); term > hard.GetTerm() {
 		hard.Term = &term
 		hard.Vote = new(uint64(0))
@@ -49,7 +55,8 @@ func committedThrough(r *wal.Recovered, commit uint64) *raftpb.HardState {
 	return hard
 }
 
-// provenCommit returns the index of the change before the last one that a leader has appended, or 0.
+// provenCommit finds the last membership change that a leader has appended, and returns the index of the change
+// before it. It returns 0 if there is no such pair.
 func provenCommit(entries []*raftpb.Entry) uint64 {
 	var proven, previous uint64
 	for _, e := range entries {

@@ -12,8 +12,9 @@ import (
 	"troupe/raftactor/internal/wal"
 )
 
-// LastKnownMembers returns the members after some entries. It begins with those of db. If db has none, it begins with
-// the newest readable .snap file, or else with none.
+// LastKnownMembers returns the membership that results from the conf changes in entries, committed or not. It starts
+// from the members in db. If db has no members, it starts from the newest readable .snap file that has some, or else
+// from an empty membership.
 func LastKnownMembers(d disk.Disk, snapDir string, db membership.DatabaseState,
 	entries []*raftpb.Entry) *proto.Membership {
 	if db.Membership == nil || len(db.Membership.Members) == 0 {
@@ -23,7 +24,7 @@ func LastKnownMembers(d disk.Disk, snapDir string, db membership.DatabaseState,
 }
 
 func newestSnapState(d disk.Disk, snapDir string) membership.DatabaseState {
-	names, _ := wal.ListSnapFiles(d, snapDir) // none is readable then
+	names, _ := wal.ListSnapFiles(d, snapDir) // after an error, no file counts as readable
 	for _, name := range names {
 		snapshot, err := wal.ReadSnapFile(d, path.Join(snapDir, name))
 		if err != nil {

@@ -10,22 +10,24 @@ import (
 	"troupe/raftactor/internal/wal"
 )
 
-// V2Keys follows the keys of etcd's v2 store through a member's last snapshot and its WAL.
+// V2Keys tracks the keys of etcd's v2 store through a member's last snapshot and its WAL.
 //
-// Keys keep troupe from taking a directory over, because its snapshots would erase them. But what a troupe has served
-// must open again, also if that version overlooked keys, or if an etcd leader has written some since. So only the keys
-// count that were written while etcd had the directory, and that no troupe has served beside.
+// v2 keys prevent troupe from taking over a data directory, because troupe's snapshots would erase them. But a
+// directory from which troupe has already served must open again. That also holds if that version of troupe
+// overlooked the keys, or if an etcd leader has written keys since. So a key blocks the start only if it was written
+// while etcd had the directory, and no troupe has served from the directory since.
 type V2Keys struct {
-	// Served says that troupe, and not etcd, was the last to serve from the directory.
+	// Served means that troupe, and not etcd, was the last to serve from the directory.
 	Served bool
-	// All are the keys that may be left, and blocking those of them that refuse a start.
+	// All holds the v2 keys that may still exist. blocking holds those of them that prevent a start.
 	All, blocking v2request.Keys
 
-	// members are those of the snapshot's v2 store, or nil if that is unusable.
+	// members is the membership in the snapshot's v2 store, or nil if that store is unusable.
 	members *proto.Membership
 }
 
-// FindV2Keys reads the directory of a cluster of version 3.5 or older. Any other has no keys.
+// FindV2Keys returns the v2 keys in the data directory of a cluster with version 3.5 or older. For any other cluster
+// it reads nothing, and returns no keys.
 func FindV2Keys(d disk.Disk, snapDir string, r *wal.Recovered, db membership.DatabaseState) (*V2Keys, error) {
 	v := &V2Keys{}
 	if !usesV2Store(db.Membership) {
@@ -47,7 +49,8 @@ func FindV2Keys(d disk.Disk, snapDir string, r *wal.Recovered, db membership.Dat
 	return v, nil
 }
 
-// readSnapshot passes over a file that is missing or damaged, but not one that could not be read.
+// readSnapshot loads the members and keys from the last .snap file. It ignores a file that is missing or corrupt, but
+// returns the error of a failed read.
 func (v *V2Keys) readSnapshot(d disk.Disk, snapDir string, r *wal.Recovered) error {
 	if r.Start.Index == 0 {
 		v.members = &proto.Membership{}
@@ -86,6 +89,6 @@ func (v *V2Keys) apply(c v2request.Change, self proto.MemberID, applied proto.In
 		v.Served = true
 		v.blocking = v2request.Keys{}
 	case c.Start.By == v2request.Troupe:
-		v.Served = !v.blocking.Any() // or it has met the keys as it caught up, and has stopped
+		v.Served = !v.blocking.Any() // with blocking keys, troupe found them while catching up, and stopped
 	}
 }
