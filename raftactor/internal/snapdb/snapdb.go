@@ -1,5 +1,5 @@
-// Package snapdb keeps the database of a leader's snapshot between its arrival and its install, under etcd's name
-// INDEX.snap.db. A file of that name is whole, checked and durable.
+// Package snapdb stores the database of a leader's snapshot from its arrival until it is installed, under etcd's name
+// INDEX.snap.db. A file with such a name is complete, checked and durable.
 package snapdb
 
 import (
@@ -16,7 +16,7 @@ import (
 
 const (
 	suffix = ".snap.db"
-	// temporary is the name of a file while it arrives. etcd, too, deletes tmp* when it starts.
+	// temporary is the name of the file while it is being received. etcd also deletes files named tmp* when it starts.
 	temporary = "tmp-received"
 	// syncBytes is how much is written between two syncs. One sync of gigabytes would stall the WAL on the same disk.
 	syncBytes = 16 << 20
@@ -24,14 +24,15 @@ const (
 	bufferBytes = 256 << 10
 )
 
-// ErrMissing has etcd's text, which tools and runbooks look for.
+// ErrMissing means that a snapshot's database file does not exist. It has etcd's text, which tools and runbooks
+// search for.
 var ErrMissing = errors.New("failed to find database snapshot file (snap: snapshot file doesn't exist)")
 
 // Dir is a member's snap directory. Its methods must not run concurrently.
 type Dir struct {
 	Disk disk.Disk
 	Name string
-	// TimeSync is called before each sync of Save, and its result after it.
+	// TimeSync is called before each file sync of Save. The function that it returns is called after the sync.
 	TimeSync func() (done func())
 }
 
@@ -40,7 +41,7 @@ func (d Dir) Path(index proto.Index) string {
 	return path.Join(d.Name, fmt.Sprintf("%016x%s", uint64(index), suffix))
 }
 
-// Save writes content to Path(index), if check accepts it.
+// Save writes content to a temporary file, and renames that file to Path(index) if check accepts it.
 func (d Dir) Save(index proto.Index, content io.Reader, check func(path string) error) error {
 	name := path.Join(d.Name, temporary)
 	err := d.write(name, content)
@@ -83,7 +84,8 @@ func (d Dir) rename(from, to string) error {
 	return d.Disk.SyncDir(d.Name, disk.SnapDir)
 }
 
-// Promote renames Path(index) over database, which is in the same directory, if check accepts it.
+// Promote renames Path(index) to database, replacing that file, if check accepts Path(index). database must be in the
+// same directory.
 func (d Dir) Promote(index proto.Index, database string, check func(path string) error) error {
 	names, err := d.Disk.List(d.Name)
 	if err != nil {
@@ -102,10 +104,10 @@ func (d Dir) Promote(index proto.Index, database string, check func(path string)
 // Remove deletes the database for the snapshot at index.
 func (d Dir) Remove(index proto.Index) error { return d.Disk.Remove(d.Path(index)) }
 
-// Clear deletes every received database, whole or not.
+// Clear deletes every received database, complete or not.
 func (d Dir) Clear() error { return d.KeepOnly(0) }
 
-// KeepOnly is Clear, except for the database of the snapshot at index.
+// KeepOnly deletes every received database, complete or not, except the one at Path(index).
 func (d Dir) KeepOnly(index proto.Index) error {
 	names, err := d.Disk.List(d.Name)
 	for _, name := range names {
