@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// root holds the keys of v2 clients. etcd neither replaces nor deletes it.
+	// root is the directory of the v2 store that holds the clients' keys. etcd neither replaces nor deletes it.
 	root = "/1"
 	// never is the expiry of a key without a TTL.
 	never = math.MaxInt64
@@ -28,21 +28,22 @@ func digestOf(value string) digest {
 	return digest(sum[:])
 }
 
-// Change is what one entry does to the keys of v2 clients. It holds no value, so all changes of a long log fit into
-// memory.
+// Change is the effect of one log entry on the keys of v2 clients. It holds digests instead of values, so that all
+// changes of a long log fit into memory.
 type Change struct {
-	// Index is the entry's.
+	// Index is the index of the log entry.
 	Index uint64
 	// Start is set if the entry changes no key, but announces a member's start.
 	Start Start
 
-	// request has a clean path, and no values.
+	// request is the entry's request, with its path cleaned and its values removed.
 	request          Request
 	value, prevValue digest
 	comparesValue    bool
 }
 
-// ChangeOf returns false for an entry that neither concerns the keys nor announces a start.
+// ChangeOf returns the Change of an entry. It returns false if the entry neither affects v2 clients' keys nor
+// announces a member's start.
 func ChangeOf(e *raftpb.Entry) (Change, bool) {
 	if e.GetType() != raftpb.EntryNormal {
 		return Change{}, false
@@ -65,28 +66,31 @@ func ChangeOf(e *raftpb.Entry) (Change, bool) {
 		(writes || r.Method == Post) && strings.HasPrefix(c.request.Path, root+"/")
 }
 
-// Keys are those that clients of the v2 API may have left in the v2 store. The zero value has none.
+// Keys is the set of keys that clients of the v2 API may have left in the v2 store. The zero value is empty.
 //
-// The log does not say whether a request succeeded. So each key has all the values that it may hold, and is gone once
-// each of them is deleted or expired. For example, a lock that was taken as "m1" is gone after a deletion with
-// prevValue=m1. A deletion with prevIndex removes nothing, because the store's indexes are not in the log.
+// The log does not record whether a request succeeded. So Keys tracks every value that a key may hold, and regards
+// the key as gone once each of these values has been deleted or has expired. For example, a lock that was taken with
+// the value "m1" is gone after a deletion with prevValue=m1. A deletion with prevIndex removes nothing from the set,
+// because the v2 store's indexes are not in the log.
 type Keys struct {
-	// keys has the path of each key. A path that ends in a slash stands for the in-order keys of that directory.
+	// keys is indexed by path. A path that ends in a slash stands for all in-order keys of that directory, which are the
+	// keys that POST requests create.
 	keys map[string]*key
 	// deleted has the paths of the in-order keys that were deleted, so that a second deletion does not count.
 	deleted map[string]bool
-	// now is the time of the last SYNC, with which the leader expires keys.
+	// now is the time in the last SYNC request. etcd's leader proposes those requests to expire keys.
 	now int64
 }
 
 type key struct {
 	values map[digest]bool
-	// inOrder counts the in-order keys. The log has their names only where they are deleted.
+	// inOrder counts a directory's in-order keys. They can only be counted, because the log contains the name of such a
+	// key only in the request that deletes it.
 	inOrder int
 	expires int64
 }
 
-// Add notes a key of a snapshot. A zero time means that it does not expire.
+// Add adds a key from a snapshot. A zero expires means that the key does not expire.
 func (k *Keys) Add(name, value string, expires time.Time) {
 	added := k.create(name)
 	added.values[digestOf(value)] = true
@@ -96,7 +100,7 @@ func (k *Keys) Add(name, value string, expires time.Time) {
 	}
 }
 
-// Any reports whether a key may be left.
+// Any reports whether any key may still exist.
 func (k *Keys) Any() bool {
 	for name := range k.keys {
 		if k.find(name) != nil {
@@ -106,12 +110,13 @@ func (k *Keys) Any() bool {
 	return false
 }
 
-// Paths returns the keys that may be left, in order.
+// Paths returns the sorted paths of the keys that may still exist.
 func (k *Keys) Paths() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(k.keys)), func(name string) bool { return k.find(name) == nil })
 }
 
-// find returns nil for a key that is gone, and forgets it.
+// find returns the key with the given path, or nil. A key that has expired or has no possible value left is removed
+// from the set.
 func (k *Keys) find(name string) *key {
 	found := k.keys[name]
 	if found != nil && (found.expires <= k.now || len(found.values) == 0 && found.inOrder == 0) {
@@ -132,7 +137,7 @@ func (k *Keys) create(name string) *key {
 	return k.keys[name]
 }
 
-// Apply follows a change.
+// Apply updates the set with a change.
 func (k *Keys) Apply(c Change) {
 	switch r := c.request; {
 	case r.Method == Sync:
@@ -148,7 +153,8 @@ func (k *Keys) Apply(c Change) {
 	}
 }
 
-// lastUntil notes a request that may have given the key this expiry. Zero means none.
+// lastUntil extends the key's lifetime to expiration, for a request that may have set this expiry. An expiration of 0
+// means that the key never expires.
 func (key *key) lastUntil(expiration int64) {
 	if expiration == 0 {
 		expiration = never
@@ -164,7 +170,7 @@ func (k *Keys) put(c Change) {
 	updates := !r.MustNotExist && (r.MustExist || r.Refresh || r.PrevIndex != 0 || c.comparesValue)
 	switch {
 	case updates && (old == nil || c.comparesValue && !old.values[c.prevValue]):
-		return // it fails
+		return // the request's condition cannot hold
 	case updates && r.Refresh:
 		old.lastUntil(r.Expiration)
 		return
@@ -201,7 +207,8 @@ func (k *Keys) delete(c Change) {
 	}
 }
 
-// queueOf returns the in-order keys of which the path may name one, or nil.
+// queueOf returns the record that counts the in-order keys of name's directory. It returns nil if name does not look
+// like an in-order key, or if the directory has none.
 func (k *Keys) queueOf(name string) *key {
 	if !isInOrder(name) {
 		return nil

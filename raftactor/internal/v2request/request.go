@@ -1,4 +1,4 @@
-// Package v2request reads the log entries of etcd's v2 store, and follows which keys they leave in it.
+// Package v2request decodes the log entries for etcd's v2 store, and tracks which keys they leave in that store.
 package v2request
 
 import (
@@ -7,18 +7,20 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Request is an entry for etcd's v2 store. Up to 3.5, members publish their attributes and the cluster version this
-// way, even with the v2 API turned off.
+// Request is a log entry for etcd's v2 store. Up to etcd 3.5, members publish their attributes and the cluster
+// version with such entries, even if the v2 API is turned off.
 type Request struct {
 	ID                  uint64
 	Method, Path, Value string
-	// PrevValue and PrevIndex, unless zero, and MustExist and MustNotExist are conditions without which it fails.
+	// PrevValue, PrevIndex, MustExist and MustNotExist are conditions: the request fails unless they hold. A zero value
+	// sets no condition.
 	PrevValue               string
 	PrevIndex               uint64
 	MustExist, MustNotExist bool
-	// Dir names a directory, and Refresh keeps the value.
+	// Dir means that Path is a directory. Refresh means that the request renews the TTL and keeps the value.
 	Dir, Recursive, Refresh bool
-	// Expiration is that of the key, or 0, and Time that of a SYNC. Both are in nanoseconds since 1970.
+	// Expiration is when the key expires, or 0 for never. Time is the leader's time in a SYNC request. Both are in
+	// nanoseconds since 1970.
 	Expiration, Time int64
 }
 
@@ -47,8 +49,8 @@ const (
 
 var methods = []string{Put, Post, Delete, Sync, "QGET"}
 
-// Decode returns false unless data is a v2 request. Those begin with their ID and method, whereas an
-// InternalRaftRequest does not use field 2.
+// Decode decodes data as a v2 request, and returns false if it is not one. A v2 request begins with its ID in field 1
+// and its method in field 2, whereas an InternalRaftRequest does not use field 2.
 func Decode(data []byte) (Request, bool) {
 	var r Request
 	if len(data) == 0 || uint64(data[0]) != protowire.EncodeTag(fieldID, protowire.VarintType) {
@@ -67,7 +69,7 @@ func Decode(data []byte) (Request, bool) {
 }
 
 func (r *Request) set(field protowire.Number, kind protowire.Type, value []byte) {
-	number, _ := protowire.ConsumeVarint(value) // or the length of the text
+	number, _ := protowire.ConsumeVarint(value) // for a string field, this is the length
 	var text string
 	if kind == protowire.BytesType {
 		text, _ = protowire.ConsumeString(value)

@@ -11,14 +11,15 @@ import (
 	"troupe/proto"
 )
 
-// StartUser is the user name in the entry with which troupe announces its start. No member checks that name. It tells
-// the entry from those of earlier versions, which may have served beside v2 keys that they overlooked.
+// StartUser is the user name in the entry with which troupe announces its start. No member checks that name. It only
+// distinguishes the entry from the announcements of earlier troupe versions, which may have overlooked v2 keys and
+// served anyway.
 const StartUser = "troupe"
 
 // fieldAttributes is the field ClusterMemberAttrSet of an InternalRaftRequest.
 const fieldAttributes protowire.Number = 1301
 
-// Program is what has announced a start.
+// Program identifies the kind of program that has announced a member's start.
 type Program int
 
 const (
@@ -30,7 +31,7 @@ const (
 	EarlierTroupe
 )
 
-// Start is a member's announcement of its name and client URLs.
+// Start describes the entry with which a starting member announces its name and client URLs.
 type Start struct {
 	Member proto.MemberID
 	By     Program
@@ -43,7 +44,8 @@ func v2Start(r Request) (Start, bool) {
 	return Start{proto.MemberID(id), OldEtcd}, r.Method == Put && isMember && isAttributes && err == nil
 }
 
-// v3Start decodes only the few entries that have the field.
+// v3Start returns the Start that a v3 entry announces, if any. It unmarshals only the few entries that contain
+// fieldAttributes.
 func v3Start(data []byte) (Start, bool) {
 	for rest := data; len(rest) > 0; {
 		field, _, size := protowire.ConsumeField(rest)
