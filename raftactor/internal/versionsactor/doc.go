@@ -1,3 +1,3 @@
-// Package versionsactor is the actor with which a leader keeps the cluster version: it follows the members' programs
-// upwards, and goes down during a downgrade.
+// Package versionsactor is the actor with which a leader maintains the cluster version. The actor raises that version
+// as the members' programs are upgraded, and lowers it during a downgrade.
 package versionsactor
