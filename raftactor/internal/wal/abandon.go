@@ -10,9 +10,10 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// Abandon makes the log independent of a segment in which a Reader has found damage. If the segment is being written,
-// it ends after the next write. Space then asks for a snapshot, after which no start needs it. Abandon reports whether
-// the damage is news.
+// Abandon makes the log stop depending on a segment in which a Reader has found corruption. If that segment is the
+// one being written, the log begins a new segment after the next write. Space reports Damaged, so that the caller
+// takes a snapshot, after which no start needs the corrupt segment. Abandon returns false if the segment was already
+// abandoned or is not part of the log.
 func (l *Log) Abandon(damage *LogDamage) bool {
 	s, ok := parseSegmentName(path.Base(damage.File))
 	if !ok || s.number < l.soundFrom.Load() || s.number > l.tail().number {
@@ -24,7 +25,8 @@ func (l *Log) Abandon(damage *LogDamage) bool {
 
 func (l *Log) tailAbandoned() bool { return l.tail().number < l.soundFrom.Load() }
 
-// ReadFailure is a failed read of a part of a segment. It says nothing about the segment's content.
+// ReadFailure is the error of a failed read of a part of a segment. It does not imply that the segment's content is
+// corrupt.
 type ReadFailure struct {
 	File           string
 	Offset, Length int64
@@ -39,7 +41,8 @@ func (f *ReadFailure) Error() string {
 // Unwrap returns Err.
 func (f *ReadFailure) Unwrap() error { return f.Err }
 
-// Repeat reads the same part again. It returns nil if that works, or if the part is gone.
+// Repeat reads the same part of the segment again. It returns nil if the read succeeds, or if the file has been
+// deleted or truncated since.
 func (f *ReadFailure) Repeat(d disk.Disk) error {
 	file, err := d.Open(f.File)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -48,24 +51,25 @@ func (f *ReadFailure) Repeat(d disk.Disk) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = file.Close() }() // it is only read
+	defer func() { _ = file.Close() }() // the file is only read
 	if _, err := file.ReadAt(make([]byte, f.Length), f.Offset); !errors.Is(err, io.EOF) {
 		return err
 	}
 	return nil
 }
 
-// blockBytes is the least that the kernel reads from a disk, and so what one bad sector makes unreadable.
+// blockBytes is the smallest unit that the kernel reads from a disk. One bad sector makes that many bytes unreadable.
 const blockBytes = 4 << 10
 
-// OthersReadable reports whether the disk delivers some block of the segment. It tries the first, and then others at
-// doubling distances. A cached block proves nothing, and neither does one of zeros, which may never have been written.
+// OthersReadable reports whether the disk can still read some block of the segment. It tries the first block, and
+// then blocks at doubling offsets. It drops the file from the page cache first, because a cached block proves
+// nothing. A block of zeros does not count either, because it may never have been written to the disk.
 func (f *ReadFailure) OthersReadable(d disk.Disk) bool {
 	file, err := d.Open(f.File)
 	if err != nil {
 		return false
 	}
-	defer func() { _ = file.Close() }() // it is only read
+	defer func() { _ = file.Close() }() // the file is only read
 	size, err := file.Size()
 	if err != nil {
 		return false

@@ -23,9 +23,10 @@ type Reader struct {
 	disk disk.Disk
 	dir  string
 	meta []byte
-	// soundFrom is the log's.
+	// soundFrom points to Log.soundFrom, the number of the first segment after all abandoned segments.
 	soundFrom *atomic.Uint64
-	// marks are where the latest calls began and ended, oldest first. A read scans from the nearest one in its segment.
+	// marks are the positions at which the latest calls began and ended, oldest first. A read starts scanning at the
+	// nearest mark in its segment.
 	marks []mark
 }
 
@@ -41,9 +42,12 @@ func NewReader(l *Log) *Reader {
 	return &Reader{disk: l.disk, dir: l.dir, meta: l.meta, soundFrom: &l.soundFrom}
 }
 
-// Read returns the entries after an index, up to through: at least one, and no more once they reach bytesMax. The Log
-// must have flushed a hard state that commits through. Read stops there at the latest, so it never meets a write in
-// progress. Every record's checksum is verified; the error is ErrNotRetained, a LogDamage or the disk's.
+// Read returns consecutive entries from after+1 up to at most through. It returns at least one entry, and stops
+// adding entries once their size reaches bytesMax.
+//
+// The Log must already have flushed a hard state that commits through. Read stops at that hard state at the latest,
+// so it never meets a write in progress. Every record's checksum is verified. The error is ErrNotRetained, a
+// LogDamage or an error of the disk.
 func (r *Reader) Read(after, through proto.Index, bytesMax uint64) (Committed, error) {
 	s, err := r.find(after, through, bytesMax)
 	if err != nil {
@@ -52,8 +56,8 @@ func (r *Reader) Read(after, through proto.Index, bytesMax uint64) (Committed, e
 	return s.result(), nil
 }
 
-// BytesBetween returns about how much of the log lies after one index, up to another. It demands what Read does, and
-// scans up to two segments.
+// BytesBetween returns roughly how many bytes of the log the entries from after+1 to through take. It has the same
+// precondition as Read, and scans up to two segments.
 func (r *Reader) BytesBetween(after, through proto.Index) (int64, error) {
 	first, err := r.find(after, through, 1)
 	if err != nil {
@@ -67,7 +71,8 @@ func (r *Reader) BytesBetween(after, through proto.Index) (int64, error) {
 	return int64(to.segment-from.segment)*segmentBytesOf(r.disk) + to.offset - from.offset, nil
 }
 
-// find returns a complete selection, and remembers where it begins and ends.
+// find scans the segments for the entries that Read returns. It adds the positions at which they begin and end to
+// r.marks.
 func (r *Reader) find(after, through proto.Index, bytesMax uint64) (*selection, error) {
 	if after == 0 || through <= after {
 		return nil, fmt.Errorf("%w: after %d through %d", ErrNotRetained, after, through)
@@ -100,13 +105,14 @@ func (r *Reader) find(after, through proto.Index, bytesMax uint64) (*selection, 
 	return nil, ErrNotRetained
 }
 
-// remember makes a mark the newest.
+// remember adds m as the newest mark, and drops the oldest mark if there are too many.
 func (r *Reader) remember(m mark) {
 	r.marks = slices.DeleteFunc(r.marks, func(old mark) bool { return old.index == m.index })
 	r.marks = append(r.marks[max(0, len(r.marks)+1-readMarksMax):], m)
 }
 
-// start returns a position from which a scan finds every entry after the index, and the term at it.
+// start returns a position from which a scan finds the term at the index after, and every later entry. It returns
+// false if the segments do not reach back that far.
 func (r *Reader) start(segments []segment, after proto.Index) (mark, bool) {
 	for _, m := range r.marks {
 		if m.index == after && slices.ContainsFunc(segments, func(s segment) bool { return s.number == m.segment }) {
@@ -126,7 +132,7 @@ func (r *Reader) start(segments []segment, after proto.Index) (mark, bool) {
 	return from, true
 }
 
-// scan feeds s the records of a segment until either ends.
+// scan passes the records of the named segment to s, until s is complete or the segment ends.
 func (r *Reader) scan(name string, s *selection) error {
 	name = path.Join(r.dir, name)
 	file, err := r.disk.Open(name)
@@ -135,10 +141,10 @@ func (r *Reader) scan(name string, s *selection) error {
 	}
 	err = s.scan(file, name)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		err = s.scan(file, name) // a cut has truncated the preallocated space, which happens once
+		err = s.scan(file, name) // the Log has ended the segment and truncated it, which happens only once
 	}
 	if proto.IsIOFailure(err) && s.at.segment < r.soundFrom.Load() {
-		err = fmt.Errorf("%w: %w", ErrNotRetained, err) // the segment was abandoned, so nobody should wait for it
+		err = fmt.Errorf("%w: %w", ErrNotRetained, err) // the segment was abandoned, so the caller should not retry
 	}
 	return errors.Join(err, file.Close())
 }

@@ -11,8 +11,8 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// Create creates a durable, empty log in dir, which must be missing or hold only leftovers. Its segment is named last,
-// so a crash leaves either a complete log or none.
+// Create creates a durable, empty log in dir. dir must not exist, or must hold only files that isLeftover accepts.
+// The first segment gets its final name last, so a crash leaves either a complete log or no log.
 func Create(d disk.Disk, dir string, meta LogMeta) (*Log, error) {
 	l, err := newLog(d, dir, meta)
 	if err != nil {
@@ -24,8 +24,8 @@ func Create(d disk.Disk, dir string, meta LogMeta) (*Log, error) {
 	return l, nil
 }
 
-// CreateRestored is Create for a log that begins with entries, a hard state that commits them and a snapshot record,
-// unless start is zero. It leaves the log closed.
+// CreateRestored is like Create, but the new log begins with entries and a hard state that commits them. Unless start
+// is zero, a snapshot record follows. The log is left closed.
 func CreateRestored(d disk.Disk, dir string, meta LogMeta, entries []*raftpb.Entry, hard *raftpb.HardState,
 	start SnapshotRecord) error {
 	l, err := newLog(d, dir, meta)
@@ -45,7 +45,7 @@ func CreateRestored(d disk.Disk, dir string, meta LogMeta, entries []*raftpb.Ent
 	return errors.Join(err, closeSegments(l.segments))
 }
 
-// newLog returns a log with the head of its first segment in the buffer.
+// newLog returns a Log whose buffer holds the opening records of the first segment. It writes nothing to the disk.
 func newLog(d disk.Disk, dir string, meta LogMeta) (*Log, error) {
 	l := &Log{
 		disk: d, dir: dir, meta: meta.encode(), segmentBytes: segmentBytesOf(d), segments: make([]segment, 1),
@@ -57,8 +57,8 @@ func newLog(d disk.Disk, dir string, meta LogMeta) (*Log, error) {
 	return l, l.encoder.snapshot(SnapshotRecord{})
 }
 
-// build writes the first segment under a temporary name, and renames it. The directory itself is never renamed: it may
-// be a mount point, and a Windows drive refuses that while a file in it is open.
+// build writes the first segment under a temporary name, and renames it. The directory itself is never renamed,
+// because it may be a mount point, and because a Windows drive cannot rename a directory while a file in it is open.
 func (l *Log) build() error {
 	exists, err := Exists(l.disk, l.dir)
 	if err != nil {
@@ -92,7 +92,8 @@ func (l *Log) build() error {
 	return l.disk.SyncDir(path.Dir(l.dir), disk.CreateParent)
 }
 
-// isLeftover reports whether a file system or an earlier log can have left the name in a log's directory.
+// isLeftover reports whether a file in a log's directory may have been left there by the file system or by an earlier
+// log, and so does not prevent a new log.
 func isLeftover(name string) bool {
 	return name == "lost+found" || strings.HasPrefix(name, ".") || path.Ext(name) == ".tmp" ||
 		path.Ext(name) == brokenSuffix

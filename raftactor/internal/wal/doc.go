@@ -9,8 +9,8 @@
 //
 // A log is a directory of segments named SEQUENCE-INDEX.wal: two 16-digit hex numbers, the segment's sequence number
 // and the next entry index at the time of its creation. A segment is preallocated to 64,000,000 zero bytes, locked
-// while it is needed, and truncated to its content when the next one begins. The next one is prepared as 0.tmp or
-// 1.tmp, and renamed only after its predecessor and its own first records are synced. So only the tail of the last
+// while it is needed, and truncated to its content when the next segment begins. The next segment is prepared as 0.tmp
+// or 1.tmp, and renamed only after its predecessor and its own first records are synced. So only the tail of the last
 // segment can be torn.
 //
 // # Frames
@@ -36,20 +36,27 @@
 //	5 snapshot    index, term and raftpb.ConfState; valid once a hard state commits its index
 //
 // The checksum is a running CRC-32C over the data of all records so far, across segments. Every segment begins with a
-// checksum record and a metadata record. The first continues with a snapshot record at index 0, the others with the
-// current hard state.
+// checksum record and a metadata record. The first segment continues with a snapshot record at index 0, and every other
+// segment with the current hard state.
 //
 // # Recovery
 //
 // Reading has three layers: scan.go splits a segment into frames, read.go verifies checksums, and replay.go reduces
 // the records to the newest valid snapshot record, the entries after it and the hard state.
 //
-// An invalid record in the last segment is a torn write if the file ends inside it, if its part of some 512-byte sector
-// is all zeros, or if nothing from there on resembles a record. Open copies that segment to NAME.broken and truncates
-// it, unless synced.go shows that the record had been synced. Open also passes over damage in the segments before the
-// last snapshot, and an empty segment that never held a record. Any other invalid record, and any sequence of records
-// that raft cannot have produced, is reported as a [LogDamage] and left unchanged. [Salvage] reads past it.
-// A failed read is none of these: it is returned with the disk's error, and nothing is written.
+// An invalid record in the last segment counts as a torn write in three cases:
+//
+//   - The file ends inside the record.
+//   - The record's part of some 512-byte sector is all zeros.
+//   - Nothing from the record's offset on resembles a record.
+//
+// After a torn write, Open copies the segment to NAME.broken and truncates it, unless [SyncPointFile] shows that the
+// record had been synced. Open also tolerates corruption in the segments before the last snapshot, and an empty
+// segment that never held a record.
+//
+// Any other invalid record, and any sequence of records that raft cannot have produced, is reported as a [LogDamage]
+// and left unchanged. [Salvage] can read past such corruption. A failed read counts neither as a torn write nor as
+// corruption: Open returns the disk's error, and writes nothing.
 //
 // # Snapshot files
 //

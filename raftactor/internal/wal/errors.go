@@ -29,16 +29,18 @@ type LogDamage struct {
 	Offset int64
 	// Reason says what is wrong there.
 	Reason string
-	// Garbled means that the record has a valid length and no sector of zeros, but not the content that was written.
-	// etcd refuses such a record too. Other damage it may overlook, or cut off as a torn tail.
+	// Garbled means that the record has a valid length and no sector of zeros, but its content is not what was written.
+	// etcd rejects such a record too. etcd may overlook other kinds of corruption, or truncate them as a torn tail.
 	Garbled bool
-	// HidesApplied means that the record's length is invalid, and the entries before it end below the applied index.
+	// HidesApplied means that the record's length is invalid, and the entries before the record end below the database's
+	// applied index.
 	HidesApplied bool
-	// LostSynced means that only SyncPointFile shows the damage, so that a copy of the segments looks sound.
+	// LostSynced means that synced records are missing from the end of the log. Only SyncPointFile reveals this, so a
+	// copy of the segments looks intact.
 	LostSynced bool
 }
 
-// Error names the place and the reason.
+// Error returns the file, the offset and the reason.
 func (d *LogDamage) Error() string {
 	return fmt.Sprintf("%v: file %s, offset %d: %s", ErrDamaged, d.File, d.Offset, d.Reason)
 }

@@ -9,10 +9,10 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// This file recognizes damage at the end of a log that has destroyed no record.
+// This file recognizes corruption at the end of a log that has destroyed no record.
 
-// nextFrame returns the first offset, from an aligned one on, at which a length word and a record header agree. It
-// returns the size of the file if there is none.
+// nextFrame searches for the next frame, starting at the aligned offset from. It returns the first offset with a
+// valid length word and a record header that matches it, or the size of the file if there is none.
 func (s *segmentScanner) nextFrame(from int64) (int64, error) {
 	for ; from+frameWordBytes < s.size; from += frameAlignment {
 		b, err := s.bytes(from, min(frameWordBytes+recordHeaderMax, s.size-from))
@@ -30,8 +30,9 @@ func (s *segmentScanner) nextFrame(from int64) (int64, error) {
 	return s.size, nil
 }
 
-// onlyForeignBytes reports whether nothing from the offset on resembles a record, as when a file system exposes the
-// blocks of a deleted file. A damaged record keeps its length word, its header or a successor.
+// onlyForeignBytes reports whether nothing from the scanner's offset on resembles a record. That happens when a file
+// system exposes the blocks of a deleted file. A corrupt record, in contrast, still has a valid length word or a
+// valid header, or is followed by another record.
 func (s *segmentScanner) onlyForeignBytes() (bool, error) {
 	b, err := s.bytes(s.offset, min(frameWordBytes+recordHeaderMax, s.size-s.offset))
 	if err != nil || len(b) < frameWordBytes {
@@ -48,7 +49,8 @@ func (s *segmentScanner) onlyForeignBytes() (bool, error) {
 	return next == s.size, err
 }
 
-// splitEmpty separates the segments at the end that hold only zeros, or nothing, from the others. One always remains.
+// splitEmpty separates the trailing segments that are empty or hold only zeros from the other segments. The first
+// segment always counts as used.
 func splitEmpty(d disk.Disk, dir string, all []segment) (used, empty []segment, _ error) {
 	n := len(all)
 	for ; n > 1; n-- {
@@ -68,7 +70,7 @@ func isEmpty(d disk.Disk, name string) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("open a segment: %w", err)
 	}
-	defer func() { _ = file.Close() }() // it is only read
+	defer func() { _ = file.Close() }() // the file is only read
 	scanner, err := newSegmentScanner(file, name, true)
 	if err != nil {
 		return false, err
@@ -76,8 +78,9 @@ func isEmpty(d disk.Disk, name string) (bool, error) {
 	return scanner.zeros(0, scanner.size)
 }
 
-// ignoreEmpty accepts empty segments after the log's last one if they never held a record. A segment is truncated to
-// its content before the next one gets its name, so preallocated zeros at its end prove that.
+// ignoreEmpty accepts the empty segments that follow the log's last used segment, if they provably never held a
+// record. Otherwise it returns a LogDamage. The proof is that the last used segment still ends in preallocated zeros,
+// because a segment is truncated to its content before the next segment gets its name.
 func (l *Log) ignoreEmpty(empty []segment, r *Recovered) error {
 	for _, s := range empty {
 		size, err := l.tail().file.Size()

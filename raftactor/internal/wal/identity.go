@@ -10,8 +10,9 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// ReadMeta returns the identity in the newest segment whose head is intact, whatever the state of the rest. It returns
-// zero if there is none, and an error if a segment that could not be read may have one.
+// ReadMeta returns the member and cluster IDs from the newest segment whose opening records are intact, even if the
+// rest of the log is corrupt. If there is no such segment, it returns the zero LogMeta. It then also returns an error
+// if some segment could not be read, because that segment may have the IDs.
 func ReadMeta(d disk.Disk, dir string) (LogMeta, error) {
 	segments, failure := listAllSegments(d, dir)
 	for _, s := range slices.Backward(segments) {
@@ -31,7 +32,7 @@ func readSegmentMeta(d disk.Disk, name string) (LogMeta, error) {
 	if err != nil {
 		return LogMeta{}, err
 	}
-	defer func() { _ = file.Close() }() // it was only read
+	defer func() { _ = file.Close() }() // the file was only read
 	scanner, err := newSegmentScanner(file, name, false)
 	if err != nil {
 		return LogMeta{}, err

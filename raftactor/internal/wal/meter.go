@@ -1,6 +1,7 @@
 package wal
 
-// Meter times a log's I/O. Each method is called before an operation, and its result after the operation succeeded.
+// Meter times a log's I/O. Each method is called before an operation. The function that it returns is called after
+// the operation has succeeded.
 type Meter interface {
 	StartWrite(bytes int) (done func())
 	StartSync() (done func())

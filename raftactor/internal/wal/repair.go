@@ -11,8 +11,8 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// resume prepares the last segment for appending and syncs everything that was read. uncopied means that a torn tail
-// was truncated without a copy.
+// resume prepares the last segment for appending, and syncs everything that Open has read. torn means that the
+// segment's tail must be truncated. uncopied is true if the disk was too full to keep a copy of the torn segment.
 func (l *Log) resume(torn bool) (uncopied bool, err error) {
 	if err := l.recoverSpare(); err != nil {
 		return false, err
@@ -40,11 +40,13 @@ func (l *Log) resume(torn bool) (uncopied bool, err error) {
 	return uncopied, l.disk.SyncDir(path.Dir(l.dir), disk.OpenParent)
 }
 
-// rewriteUnsynced writes the records after the last noted sync again, or without a note all of the last segment.
+// rewriteUnsynced rewrites the records of the last segment that follow the position in SyncPointFile. If that file
+// has no position for this segment, it rewrites all records of the segment.
 //
 // Suppose the sync of entry 7 has failed, and the member has exited. Linux keeps those pages readable, but has marked
-// them clean. A start that only synced would acknowledge entries 8 and 9 behind a hole, which a reboot brings to light.
-// Earlier segments have no such pages, because a segment is synced before the next one begins.
+// them clean, so another sync does not write them. A start that only synced would go on to acknowledge entries 8 and
+// 9, and a reboot would then reveal a hole before them. Earlier segments have no such pages, because a segment is
+// synced before the next one begins.
 func (l *Log) rewriteUnsynced() error {
 	_, point, err := readSyncPoint(l.disk, l.dir)
 	if err != nil {
@@ -65,11 +67,12 @@ func (l *Log) rewriteUnsynced() error {
 	return l.checkTailUnchanged()
 }
 
-// errTailChanged is an I/O error, so that a start reads the log again.
+// errTailChanged wraps EIO, so that the start treats it as an I/O error and reads the log again.
 var errTailChanged = fmt.Errorf("it has lost records since it was read: %w", syscall.EIO)
 
-// checkTailUnchanged checks the last segment's records once more. Linux may drop clean pages at any time, and if it has
-// done so before they were written again, zeros have been copied in their place.
+// checkTailUnchanged verifies the records of the last segment after rewriteUnsynced. Linux may drop clean pages at
+// any time. If it dropped unsynced pages after Open read them and before they were rewritten, the rewrite has copied
+// zeros in their place.
 func (l *Log) checkTailUnchanged() error {
 	s, err := newSegmentScanner(l.tail().file, path.Join(l.dir, l.tail().name()), true)
 	if err != nil {
@@ -89,8 +92,8 @@ func (l *Log) checkTailUnchanged() error {
 	return nil
 }
 
-// repairTail copies the last segment and truncates its torn tail. The tail was never acknowledged, so the
-// copy is skipped on a full disk.
+// repairTail copies the last segment to a .broken file, and truncates the segment's torn tail. The tail was never
+// acknowledged, so on a full disk the copy is skipped, and uncopied is true.
 func (l *Log) repairTail() (uncopied bool, err error) {
 	tail := l.tail()
 	name := path.Join(l.dir, tail.name())
@@ -111,8 +114,9 @@ func (l *Log) repairTail() (uncopied bool, err error) {
 	return uncopied, nil
 }
 
-// reserveTail preallocates the rest of the last segment, in case it was copied or truncated. Without a spare that
-// includes the reserve, even beyond the usual size. On a full disk it settles for less.
+// reserveTail preallocates the rest of the last segment, which may have lost its preallocation by being copied or
+// truncated. If there is no spare segment, the last segment must also hold Space.Reserve, even if that takes it
+// beyond the usual size. On a full disk, reserveTail tries smaller sizes.
 func (l *Log) reserveTail() error {
 	size, err := l.tail().file.Size()
 	if err != nil {

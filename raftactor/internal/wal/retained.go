@@ -10,8 +10,8 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// segmentFor returns the position of the last segment that began at or before an index, or -1. The log's entries from
-// that index on were all written to this segment or a later one.
+// segmentFor returns the position in segments of the last segment that began at or before index, or -1. All entries
+// from that index on were written to this segment or a later one.
 func segmentFor(segments []segment, index proto.Index) int {
 	for i, s := range slices.Backward(segments) {
 		if s.first <= index {
@@ -30,8 +30,9 @@ func (l *Log) SegmentsFrom(index proto.Index) int {
 	return l.Segments() - max(0, segmentFor(l.released, index))
 }
 
-// load reads the segments that a start needs, and at least the newest segmentsMin. The older ones, which are only
-// retained for a Reader, become the log's released segments, as do those before a gap.
+// load reads the segments that a start needs, and at least the newest segmentsMin segments. Older segments are only
+// retained for a Reader, and become the log's released segments. So do the segments before a gap in the sequence
+// numbers.
 func load(d disk.Disk, dir string, omit omission, segmentsMin int) (*Log, *Recovered, error) {
 	all, err := listAllSegments(d, dir)
 	if err != nil {
@@ -54,7 +55,8 @@ func load(d disk.Disk, dir string, omit omission, segmentsMin int) (*Log, *Recov
 	return log, recovered, nil
 }
 
-// loadRun loads the end of a run of segments. If that is damaged, it reads only the segments that a purge would leave.
+// loadRun loads the newest segments of run, which is a series of consecutive segments. If it finds corruption, it
+// tries again with only the segments that a purge after the newest snapshot would leave.
 func loadRun(d disk.Disk, dir string, run []segment, omit omission, segmentsMin int) (*Log, *Recovered, error) {
 	var err error
 	if omit.newestSnapshot, err = newestSnapshot(d, dir, run); err != nil {
@@ -83,7 +85,8 @@ func loadRun(d disk.Disk, dir string, run []segment, omit omission, segmentsMin 
 	return loadSegments(d, dir, run, omit)
 }
 
-// newestSnapshot returns the index of the newest snapshot record, or 0. It verifies nothing.
+// newestSnapshot returns the index of the newest snapshot record, or 0. It checks neither the record's checksum nor
+// that a hard state commits it.
 func newestSnapshot(d disk.Disk, dir string, segments []segment) (proto.Index, error) {
 	for _, s := range slices.Backward(segments) {
 		if index, found, err := newestSnapshotIn(d, path.Join(dir, s.name())); found || err != nil {

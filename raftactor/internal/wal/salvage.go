@@ -12,9 +12,9 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// Salvaged is what can be read from a log, however damaged.
+// Salvaged is what Salvage could read from a log, however corrupt.
 type Salvaged struct {
-	// Meta is zero if it is lost.
+	// Meta is zero if the member and cluster IDs could not be read.
 	Meta LogMeta
 	// Entries follow the requested index without a gap, and have passed their checksums.
 	Entries []*raftpb.Entry
@@ -22,13 +22,13 @@ type Salvaged struct {
 	Commit, Last proto.Index
 	// LastTerm is the term of the last entry read.
 	LastTerm proto.Term
-	// EndLost means that the end of the log is unreadable, so that it may have gone beyond Last.
+	// EndLost means that the end of the log is unreadable, so the log may have had entries beyond Last.
 	EndLost bool
 	// FromEmpty means that the log provably began with an empty database, and not with a restored one.
 	FromEmpty bool
 }
 
-// Salvage reads the entries after an index from all segments in dir, and skips what is damaged. It changes nothing.
+// Salvage reads the entries after an index from all segments in dir, and skips corrupt records. It changes nothing.
 func Salvage(d disk.Disk, dir string, after proto.Index) (*Salvaged, error) {
 	segments, err := listAllSegments(d, dir)
 	if err != nil {
@@ -37,7 +37,7 @@ func Salvage(d disk.Disk, dir string, after proto.Index) (*Salvaged, error) {
 	if err := openSegments(d, dir, segments); err != nil {
 		return nil, err
 	}
-	defer func() { _ = closeSegments(segments) }() // they are only read
+	defer func() { _ = closeSegments(segments) }() // the files are only read
 	s := &salvager{after: after, pristine: true}
 	for _, segment := range segments {
 		scanner, err := newSegmentScanner(segment.file, path.Join(dir, segment.name()), false)
@@ -48,7 +48,8 @@ func Salvage(d disk.Disk, dir string, after proto.Index) (*Salvaged, error) {
 			return nil, err
 		}
 	}
-	// The note counts beside a copy too: it can only make the result less certain, as does a failure to read it.
+	// Here SyncPointFile counts even if the segments are copies of those for which it was written. That is safe, because
+	// it can only make the result less certain. So can a failure to read it.
 	meta, point, err := readSyncPoint(d, dir)
 	s.EndLost = s.skipped || len(segments) == 0 || err != nil
 	if s.Meta == (LogMeta{}) {
@@ -61,8 +62,9 @@ func Salvage(d disk.Disk, dir string, after proto.Index) (*Salvaged, error) {
 	return &s.Salvaged, nil
 }
 
-// salvager reads records past damage. Each record holds the running checksum, so the first one after a damaged stretch
-// cannot be verified, but lets the next be.
+// salvager reads records, and continues after corruption. Each record holds the running checksum of the log. So the
+// first record after a corrupt stretch cannot be verified, but its checksum is the basis for verifying the next
+// record.
 type salvager struct {
 	Salvaged
 	after proto.Index
@@ -70,9 +72,10 @@ type salvager struct {
 	// end is the end of the last verified record, and term the term of the last verified entry.
 	end  syncPoint
 	term uint64
-	// skipped is set from damage until the next verified entry.
+	// skipped is set from a corrupt record until the next verified entry.
 	skipped bool
-	// pristine is set while all records from the log's first on were read, and none was a snapshot's.
+	// pristine is set while every record since the beginning of the log was intact, and no snapshot record had an index
+	// above 0.
 	pristine bool
 }
 
@@ -141,7 +144,7 @@ func (s *salvager) entry(data []byte) error {
 		return errEntryCommitted // a stale or misplaced block
 	}
 	if s.skipped && e.GetTerm() != s.term {
-		s.keepThrough(s.Commit) // the damage may hide that a new leader replaced the others
+		s.keepThrough(s.Commit) // the corruption may hide that a new leader replaced the uncommitted entries
 	}
 	s.keepThrough(index - 1)
 	if index == s.after+proto.Index(len(s.Entries))+1 {
@@ -165,7 +168,7 @@ func (s *salvager) hardState(data []byte) error {
 		return errStateFields
 	}
 	if s.skipped && hs.GetTerm() != s.term {
-		s.keepThrough(s.Commit) // as for an entry
+		s.keepThrough(s.Commit) // the corruption may hide that a new leader replaced the uncommitted entries
 	}
 	s.Commit = max(s.Commit, proto.Index(hs.GetCommit()))
 	s.Last = max(s.Last, s.Commit)
@@ -178,7 +181,7 @@ func (s *salvager) snapshot(data []byte) error {
 		return err
 	}
 	if r.Index > s.Commit {
-		s.keepThrough(s.Commit) // a leader's snapshot replaces the others
+		s.keepThrough(s.Commit) // a leader's snapshot replaces the uncommitted entries
 	}
 	s.pristine = s.pristine && r.Index == 0
 	return nil

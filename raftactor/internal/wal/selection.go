@@ -22,26 +22,28 @@ type mark struct {
 	chained bool
 	// commit is the commit index of the last hard state before the position.
 	commit proto.Index
-	// settled is the index up to which an earlier scan has shown that no entry after the position is overwritten.
+	// settled is an index up to which entries are final: an earlier scan has shown that no record after this position
+	// overwrites such an entry.
 	settled proto.Index
-	// index and term identify the entry that ends here.
+	// index and term identify the entry whose record ends at this position.
 	index proto.Index
 	term  proto.Term
 }
 
-// selection picks the committed entries after an index out of a stream of records.
+// selection picks the committed entries after an index out of a stream of WAL records.
 //
-// An entry record proves nothing by itself: a later leader may overwrite it, or its snapshot may replace the whole log.
-// It is final once a hard state commits its index. The scan therefore continues past the entries that it returns,
-// without keeping what it passes, until it meets such a hard state.
+// An entry record alone does not prove that the entry is committed. A later leader may overwrite the entry, or a
+// leader's snapshot may replace the whole log. The entry is final once a hard state commits its index. The scan
+// therefore continues past the entries that it will return, without keeping further entries, until it reaches such a
+// hard state.
 type selection struct {
 	meta           []byte
 	after, through proto.Index
 	bytesMax       uint64
 
-	// at is the position of the scan, and begin the position behind the entry at after.
+	// at is the current position of the scan. begin is the position at the end of the entry with the index after.
 	at, begin mark
-	// prevTerm is the term at after, or 0 while the log as scanned does not reach it.
+	// prevTerm is the term of the entry with the index after, or 0 while the log as scanned so far ends before it.
 	prevTerm proto.Term
 	// last is the index of the last entry record.
 	last  proto.Index
@@ -52,7 +54,7 @@ type selection struct {
 
 type foundEntry struct {
 	entry *raftpb.Entry
-	// bytes is the size of the found entries up to this one.
+	// bytes is the total size of the found entries, up to and including this entry.
 	bytes uint64
 	end   mark
 }
@@ -63,7 +65,7 @@ var (
 	errStateFields = errors.New("a hard state without a term, or with the fields of an entry")
 )
 
-// scan takes the records of a segment from s.at on, until the selection is complete or the segment ends.
+// scan processes the records of a segment from s.at on, until the selection is complete or the segment ends.
 func (s *selection) scan(file disk.File, name string) error {
 	scanner, err := newSegmentScanner(file, name, false)
 	if err != nil {
@@ -89,7 +91,8 @@ func (s *selection) scan(file disk.File, name string) error {
 	return nil
 }
 
-// take verifies and decodes one record. The checksum does not cover the type, so each type is checked for plausibility.
+// take verifies and decodes one record. The checksum does not cover the record's type, so take also checks that the
+// position and the content are plausible for that type.
 func (s *selection) take(raw rawRecord) error {
 	if (raw.kind == recordCRC) != (s.at.records == 0) || (raw.kind == recordMetadata) != (s.at.records == 1) {
 		return errOutOfPlace
@@ -149,7 +152,7 @@ func (s *selection) entry(data []byte) error {
 	return nil
 }
 
-// restart discards what was found, because the log now ends at last, which is not beyond s.after.
+// restart discards the found entries, because the log as scanned so far ends at last, and last <= s.after.
 func (s *selection) restart(last proto.Index, prevTerm proto.Term) {
 	s.last, s.prevTerm, s.found = last, prevTerm, s.found[:0]
 	s.begin = s.at
@@ -171,8 +174,9 @@ func (s *selection) hardState(data []byte) error {
 	return nil
 }
 
-// snapshot takes a snapshot record. One that is ahead of the commit index came from a leader, and the hard state that
-// commits it says nothing about the entries before it.
+// snapshot processes a snapshot record. A record beyond the commit index is a snapshot from a leader, which replaces
+// the log. The hard state that commits such a record does not prove that the entry records before it were committed,
+// so those entries are not returned.
 func (s *selection) snapshot(data []byte) error {
 	r, err := decodeSnapshotRecord(data)
 	switch {

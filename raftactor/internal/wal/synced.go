@@ -14,39 +14,45 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// Segments alone cannot tell a write that a crash tore from a synced one that the disk lost: both end in zeros. So
-// after each sync the log notes in a small file how far it is durable, and a log that ends before that is damaged.
+// The segments alone do not show whether a crash tore an unsynced write or the disk lost a synced write, because both
+// end in zeros. So after each sync, the log writes a note to SyncPointFile with the position up to which it is
+// durable. A log that ends before that position is corrupt.
 //
-// The note follows the sync that it reports, and is not synced itself. A power cut can therefore leave it behind the
-// log, but never ahead. Programs that do not know the file only append, which keeps it true.
+// The note is written after the sync that it reports, and is not synced itself. A power cut can therefore leave the
+// note behind the log, but never ahead of it. Programs that do not know the file only append to the log, so the note
+// stays true.
 //
-// The note counts only beside the very files that it was written for, so it holds their identities. Beside other files
-// it can be ahead although nothing is lost: cp may take it after the segments of a running member, and `rm DIR/*`
-// leaves it for the older segments that are put there next.
+// The note counts only for the very segment files for which it was written, so it holds their identities
+// (disk.Identity). Next to other files, the note can be ahead although nothing was lost. For example, cp may copy the
+// note later than the segments of a running member. And `rm DIR/*` does not delete the note, which then lies next to
+// the older segments that the operator puts there.
 
-// SyncPointFile is the file's name. etcd warns about files in its WAL directory unless they end in .tmp.
+// SyncPointFile is the name of the file that records how far the log has been synced. It ends in .tmp because etcd
+// warns about other unknown files in its WAL directory.
 const SyncPointFile = ".synced.tmp"
 
-// The file is little-endian numbers of 8 bytes, within one sector. Version 0.5.0 writes and reads only the first part.
+// SyncPointFile consists of 8-byte little-endian numbers, and fits into one sector. troupe 0.5.0 writes and reads
+// only the first syncPointBytes.
 const (
-	// syncPointBytes is the member, the cluster, the point's three numbers, and a CRC-32C.
+	// syncPointBytes covers the member ID, the cluster ID, the segment, offset and last index of the syncPoint, and a
+	// CRC-32C.
 	syncPointBytes = 6 * 8
-	// syncNoteBytes adds the identities, and a CRC-32C of all before it.
+	// syncNoteBytes is the size of the whole file, which adds the identities and a CRC-32C of all preceding bytes.
 	syncNoteBytes = syncPointBytes + (openSegmentsMin+1)*8
 )
 
-// identities are those of a segment and its predecessors, newest first. The older ones recognize a log that has lost
-// its newest segments.
+// identities holds the file identities of a segment and its predecessors, newest first. The older identities make it
+// possible to recognize a log that has lost its newest segments.
 type identities [openSegmentsMin]disk.Identity
 
-// next returns the identities of the segment that follows.
+// next returns the identities for a new segment, whose own identity is id.
 func (ids identities) next(id disk.Identity) identities {
 	copy(ids[1:], ids[:])
 	ids[0] = id
 	return ids
 }
 
-// identify returns the identities of the last of some open segments.
+// identify returns the identities of the last segment and its predecessors. The segments must be open.
 func identify(segments []segment) (ids identities, _ error) {
 	for _, s := range segments[max(0, len(segments)-len(ids)):] {
 		id, err := s.file.Identity()
@@ -58,29 +64,31 @@ func identify(segments []segment) (ids identities, _ error) {
 	return ids, nil
 }
 
-// identifyTail notes the identity of a new segment. Without it the note does not count, which is no reason to stop.
+// identifyTail records the file identity of a new segment. It ignores an error: without the identity, SyncPointFile
+// does not count at the next start, which is no reason to stop the member.
 func (l *Log) identifyTail() {
 	id, _ := l.tail().file.Identity()
 	l.identities = l.identities.next(id)
 }
 
-// syncPoint is the end of the last record that others may rely on: an entry, a term, a vote or a snapshot record. A
-// commit index does not count, because raft learns it again.
+// syncPoint is the position after the last record that other members may rely on: an entry, a term, a vote or a
+// snapshot record. A hard state that changes only the commit index does not move it, because raft can learn that
+// index again.
 type syncPoint struct {
 	segment uint64
 	offset  int64
-	// last is the index of the last entry there.
+	// last is the index of the last entry before the position.
 	last       proto.Index
 	identities identities
-	// unidentified says that the note has only the part that version 0.5.0 writes.
+	// unidentified means that SyncPointFile has only the part that troupe 0.5.0 writes, without identities.
 	unidentified bool
 }
 
-// syncRecorder keeps the file up to date. Without a file it does nothing.
+// syncRecorder keeps SyncPointFile up to date. It does nothing while file is nil.
 type syncRecorder struct {
 	file disk.File
 	meta LogMeta
-	// appended is durable after the next sync; recorded is in the file.
+	// appended is the point that will be durable after the next sync. recorded is the point last written to the file.
 	appended, recorded syncPoint
 	buf                [syncNoteBytes]byte
 }
@@ -109,29 +117,29 @@ func endsWithChecksum(b []byte) bool {
 	return binary.LittleEndian.Uint64(b[end:]) == uint64(crc32.Checksum(b[:end], crcTable))
 }
 
-// synced is called when all that was appended is durable.
+// synced updates SyncPointFile. It must be called only when everything that was appended is durable.
 func (r *syncRecorder) synced() {
 	if r.file != nil && r.appended != r.recorded {
-		_ = r.write() // the older point stays true
+		_ = r.write() // after a failure, the older point in the file is still true
 	}
 }
 
 func (r *syncRecorder) close() {
 	if r.file != nil {
-		_ = r.file.Close() // as after a failed write
+		_ = r.file.Close() // harmless, like a failed write: the point in the file is still true
 		r.file = nil
 	}
 }
 
-// advanceSyncPoint makes the next sync vouch for all that was appended.
+// advanceSyncPoint makes the next sync record the current end of the log, buffer included, in SyncPointFile.
 func (l *Log) advanceSyncPoint() {
 	l.recorder.appended = syncPoint{
 		segment: l.tail().number, offset: l.offset + int64(len(l.encoder.buf)), last: l.last, identities: l.identities,
 	}
 }
 
-// RecordSyncs starts to keep the SyncPointFile. Call it before the first append, and only on a disk that really syncs.
-// After an error the log works without the file.
+// RecordSyncs makes the log maintain SyncPointFile from now on. Call it before the first append, and only on a disk
+// that really syncs. If it returns an error, the log still works, but without the file.
 func (l *Log) RecordSyncs() error {
 	err := l.startRecorder()
 	if err != nil {
@@ -141,7 +149,8 @@ func (l *Log) RecordSyncs() error {
 	return nil
 }
 
-// startRecorder syncs the file once, so that no power cut brings back the point of an earlier log in this directory.
+// startRecorder creates SyncPointFile. It syncs the file this one time, so that a power cut cannot bring back the
+// content that an earlier log in this directory wrote.
 func (l *Log) startRecorder() (err error) {
 	r := &l.recorder
 	if r.meta, err = decodeMeta(l.meta); err != nil {
@@ -157,7 +166,8 @@ func (l *Log) startRecorder() (err error) {
 	return r.file.Sync(disk.Open)
 }
 
-// readSyncPoint returns zero values for a file that is missing, damaged or not this user's, which proves nothing.
+// readSyncPoint reads SyncPointFile. If the file is missing or corrupt, or this user may not open it, it returns zero
+// values and no error, because such a file proves nothing.
 func readSyncPoint(d disk.Disk, dir string) (meta LogMeta, point syncPoint, _ error) {
 	file, err := d.Open(path.Join(dir, SyncPointFile))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.ENOTDIR) ||
@@ -167,7 +177,7 @@ func readSyncPoint(d disk.Disk, dir string) (meta LogMeta, point syncPoint, _ er
 	if err != nil {
 		return meta, point, err
 	}
-	defer func() { _ = file.Close() }() // it is only read
+	defer func() { _ = file.Close() }() // the file is only read
 	var b [syncNoteBytes]byte
 	n, err := file.ReadAt(b[:], 0)
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -188,7 +198,8 @@ func readSyncPoint(d disk.Disk, dir string) (meta LogMeta, point syncPoint, _ er
 	return meta, point, nil
 }
 
-// LastWriter returns whose log was last synced in dir, even if its segments are gone. It is zero if no note says so.
+// LastWriter returns the member and cluster IDs of the log that was last synced in dir, even if its segments are
+// gone. The result is zero if dir has no valid SyncPointFile.
 func LastWriter(d disk.Disk, dir string) (LogMeta, error) {
 	meta, _, err := readSyncPoint(d, dir)
 	return meta, err
@@ -199,14 +210,16 @@ func (p syncPoint) beyond(segment uint64, offset int64) bool {
 	return p.segment > segment || p.segment == segment && p.offset > offset
 }
 
-// writtenFor reports whether the newest segment that both the point and the log know is the same file.
+// writtenFor reports whether p was recorded for l's segment files, and not for the originals of which they are
+// copies. It compares the file identity of the newest segment that both p and l have.
 func (p syncPoint) writtenFor(l *Log) bool {
 	shared := min(p.segment, l.tail().number)
 	noted, found := p.segment-shared, l.tail().number-shared
 	return max(noted, found) < openSegmentsMin && p.identities[noted] != 0 && p.identities[noted] == l.identities[found]
 }
 
-// checkSyncPoint refuses a log whose valid records end, at that offset of its last segment, before what was synced.
+// checkSyncPoint returns a LogDamage if the log's valid records end before the position that SyncPointFile reports as
+// synced. end is the offset in the last segment at which the valid records end.
 func (l *Log) checkSyncPoint(end int64, r *Recovered) error {
 	meta, point, err := readSyncPoint(l.disk, l.dir)
 	if err != nil {
@@ -220,7 +233,8 @@ func (l *Log) checkSyncPoint(end int64, r *Recovered) error {
 	if !point.beyond(l.tail().number, end) {
 		return nil
 	}
-	// A note of 0.5.0 cannot tell a copy, so it counts as it did there: unless the log is whole and has seen no election.
+	// A file from troupe 0.5.0 has no identities, so copied segments cannot be recognized. As in that version, the file
+	// counts unless the log is untorn, fully committed, and has seen no election.
 	unused := r.HardState.GetTerm() <= 1 && !r.Repaired && r.Last() == proto.Index(r.HardState.GetCommit())
 	if counts := point.writtenFor(l) || point.unidentified && !unused; !counts {
 		r.OriginalLast = point.last

@@ -12,20 +12,20 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// Traced says which part of its cluster's history a log has recorded.
+// Traced describes which range of its cluster's entries a log has recorded.
 type Traced struct {
 	// Purged is the index up to which segments have been deleted, or 0.
 	Purged proto.Index
-	// Installed is the index of the last snapshot that came from a leader or a restore, or 0. The log skips the entries
-	// before it.
+	// Installed is the index of the last snapshot that came from a leader or a restore, or 0. That snapshot has replaced
+	// the entries before it.
 	Installed proto.Index
 	Last      proto.Index
 	// IdentitiesNoted means that the last troupe to run on the log was 0.6.0 or later, as its SyncPointFile shows.
 	IdentitiesNoted bool
 }
 
-// Trace reads all segments, and calls visit with each entry, also with those that a later one overwrites. It takes no
-// lock, so the caller may have the log open, but nobody may be writing to it.
+// Trace reads all segments, and calls visit with each entry, including entries that a later entry overwrites. It
+// takes no lock, so the caller may have the log open, but nobody may be writing to the log.
 func Trace(d disk.Disk, dir string, visit func(*raftpb.Entry)) (_ Traced, err error) {
 	segments, err := listSegments(d, dir)
 	if err != nil {
