@@ -10,21 +10,24 @@ import (
 	"troupe/raftactor/internal/wal"
 )
 
-// walDamaged reports damage that a read for a follower or the Tail has met. The member goes on, because its state does
-// not come from the segments while it runs. The next read repeats a report that found the mailbox full.
+// walDamaged tells the wal actor that a read for a follower or for the Tail has found corruption. The member keeps
+// running, because it does not read its own state from the segments after its start. If the mailbox is full, the
+// report is dropped, and the next read of that part repeats it.
 type walDamaged struct{ damage *wal.LogDamage }
 
-// walUnreadable reports in the same way that such a read has failed. That is no damage yet: a job reads the part again.
+// walUnreadable tells the wal actor that a read for a follower or for the Tail has failed with an I/O error. That
+// does not count as corruption yet. A job first reads the same part again.
 type walUnreadable struct{ failure *wal.ReadFailure }
 
-// walReread is that job's report. damage is nil if the part could be read, or nothing else could.
+// walReread is the result of the job that rereads a part of a segment after an I/O error. damage is nil if the part
+// could be read after all, or if no other block could be read either.
 type walReread struct{ damage *wal.LogDamage }
 
 func (walDamaged) walMessage()    {}
 func (walUnreadable) walMessage() {}
 func (walReread) walMessage()     {}
 
-// reportDamage tells the wal actor if err is damage or a failed read, and returns whether it is damage.
+// reportDamage notifies the wal actor if err is corruption or a failed read. It returns true only for corruption.
 func reportDamage(err error, tell func(Message) error) bool {
 	if failure, ok := errors.AsType[*wal.ReadFailure](err); ok && proto.IsIOFailure(err) {
 		_ = tell(walUnreadable{failure})
@@ -48,8 +51,9 @@ func (a *walActor) onDamaged(m walDamaged) {
 	}
 }
 
-// onUnreadable tells a bad sector from a passing fault. A bad sector fails each time, while other blocks can be read.
-// If the whole disk is away, the segment stays unknown, and the next failed read begins anew. One job runs at a time.
+// onUnreadable starts a job that distinguishes a bad sector from a transient fault. A bad sector fails on every read
+// while other blocks can be read, and is reported as corruption. If the whole disk is unavailable, the job reports
+// nothing about the segment, and the next failed read starts a new job. Only one job runs at a time.
 func (a *walActor) onUnreadable(m walUnreadable) {
 	if a.rereading {
 		return

@@ -12,18 +12,20 @@ import (
 	"troupe/raftactor/internal/wal"
 )
 
-// Read asks for one append message's worth of committed entries from the segments on disk. Sent by raft, one at a time.
-// It goes to the reader actor, so that it delays no append, and is answered through Done unless that actor stops.
+// Read requests committed entries from the segments on disk, as many as fit into one append message. The raft actor
+// sends one Read at a time. A separate reader actor handles it, so that it delays no append. Done is called with the
+// result, unless the reader actor stops first.
 type Read struct {
 	// For is the follower that needs the entries.
 	For proto.MemberID
 	// After and Through are as in wal.Reader.Read.
 	After, Through proto.Index
-	// BacklogBytesMax is set on a follower's first read, which fails if more of the log than that follows After.
+	// BacklogBytesMax is set on the first read for a follower, and is 0 otherwise. The read fails if the entries from
+	// After to Through take more bytes than this.
 	BacklogBytesMax int64
-	// Done runs in the reader's turn and must only tell.
+	// Done runs on the reader actor. It must only send a message, and not block.
 	Done func(wal.Committed, error)
-	// tell reaches the wal actor. The Client sets it.
+	// tell sends a message to the wal actor. The Client sets it.
 	tell func(Message) error
 }
 

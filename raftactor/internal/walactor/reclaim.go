@@ -11,22 +11,25 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// reclaimStep is not among disk.Points, because no data depends on this sync.
+// reclaimStep labels the sync of a deleted segment. It is not among disk.Points, because no data depends on that
+// sync.
 const reclaimStep disk.Point = "reclaim a deleted segment"
 
-// walReclaimed reports that the job has freed the oldest deleted segment.
+// walReclaimed reports that the reclaim job has freed the oldest deleted segment.
 type walReclaimed struct{}
 
 func (walReclaimed) walMessage() {}
 
-// deletedSegment has no name any more, but still holds disk space. Freeing all of it at once blocks the device, and so
-// the WAL's syncs, for about 30 ms. A job therefore shrinks it in steps. The actor may free the rest between two steps.
+// deletedSegment is a segment that has been unlinked but is still open, and so still holds disk space. Freeing all of
+// that space at once blocks the device, and with it the WAL's syncs, for about 30 ms. A job therefore truncates the
+// file in steps. Between two steps, the wal actor may free the rest at once.
 type deletedSegment struct {
 	mu   sync.Mutex
-	file disk.File // nil once it is freed
+	file disk.File // nil once the space is freed
 }
 
-// shrink frees one step and reports whether another should follow. It syncs, or a journal would merge the steps.
+// shrink truncates the file by reclaimStepBytes, and reports whether another step should follow. It syncs the file,
+// because the file system's journal would otherwise merge the steps.
 func (s *deletedSegment) shrink() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -43,7 +46,7 @@ func (s *deletedSegment) shrink() bool {
 	return s.file.Sync(reclaimStep) == nil
 }
 
-// free frees whatever is left, and reports whether it was the first to do so.
+// free closes the file, which frees its remaining space. It returns false if the file was already closed.
 func (s *deletedSegment) free() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -55,7 +58,8 @@ func (s *deletedSegment) free() bool {
 	return true
 }
 
-// removeSegment deletes a segment's name now, and leaves its blocks to the job if they can wait.
+// removeSegment unlinks a segment, and leaves it to the reclaim job to free the space in steps. If the disk is short
+// of space, or too many deleted segments are waiting, it frees the space at once.
 func (a *walActor) removeSegment(path string) error {
 	if len(a.deleted) == reclaimFilesMax || a.shortOfSpace() {
 		return a.cfg.Disk.Remove(path)

@@ -4,22 +4,25 @@ import (
 	"troupe/proto"
 )
 
-// Retain says which segments other members may still need, beyond Config.SegmentsKept. Sent by raft when it changes,
-// and not answered. The zero value retains none.
+// Retain tells the wal actor which segments other members may still need, in addition to Config.SegmentsKept. The
+// raft actor sends it whenever that changes, and gets no response. The zero value retains no segment.
 type Retain struct {
-	// Tail marks the needs of the Tail, which are kept beside raft's.
+	// Tail is true if the message comes from the Tail. The wal actor stores the Tail's request and raft's request
+	// separately, and keeps the segments for both.
 	Tail bool
 	// After is the index after which entries are needed.
 	After proto.Index
-	// Bytes bounds the segments before the one that is being written.
+	// Bytes bounds the total size of the retained segments, not counting the segment that is being written.
 	Bytes int64
-	// DatabaseBytes is left free on the disk, since a defragmentation or a snapshot may need that much.
+	// DatabaseBytes is disk space that retained segments must leave free, because a defragmentation or a snapshot may
+	// need that much.
 	DatabaseBytes int64
 }
 
 func (Retain) walMessage() {}
 
-// onRetain leaves the deletions to the timer if it is running.
+// onRetain stores a Retain request, and begins to delete surplus segments. If the purge timer is running, the
+// deletions are left to the timer.
 func (a *walActor) onRetain(m Retain) {
 	if m.Tail {
 		a.tail = m
@@ -31,8 +34,10 @@ func (a *walActor) onRetain(m Retain) {
 	}
 }
 
-// purgeReleased follows a snapshot that released so many segments. If the timer has not finished since the last one,
-// it deletes all surplus segments. Retained ones can be many, so they stay with the timer.
+// purgeReleased deletes segments after a snapshot that has released the given number of them. Normally it deletes one
+// segment, and the purge timer deletes the rest. If the timer is still running from an earlier purge, it deletes all
+// surplus segments at once. But segments that were retained can be many, so if there are any, it deletes only as many
+// segments as the snapshot has released.
 func (a *walActor) purgeReleased(released int) {
 	switch {
 	case !a.purgeScheduled:
@@ -44,15 +49,16 @@ func (a *walActor) purgeReleased(released int) {
 	}
 }
 
-// purgeSegments deletes up to n surplus segments and schedules the next, because each deletion delays appends. The
-// timer also runs while segments are retained, so that they go as soon as the disk is short of space.
+// purgeSegments deletes up to n surplus segments, or more if the disk is short of space. It leaves the rest to a
+// timer, because each deletion delays appends. The timer also runs while segments are retained, so that those are
+// deleted as soon as the disk is short of space.
 func (a *walActor) purgeSegments(n int) {
 	log, configured := a.cfg.Log, a.cfg.SegmentsKept
 	if configured < 0 {
 		return
 	}
 	if len(a.deleted) > 0 && a.shortOfSpace() {
-		a.freeDeleted() // first, so that no retained segment goes in their place
+		a.freeDeleted() // do this first, so that no retained segment is deleted for space that these still hold
 	}
 	before := log.Segments()
 	wanted := max(configured, a.segmentsFor(a.retain), a.segmentsFor(a.tail))
@@ -84,7 +90,8 @@ func (a *walActor) segmentsFor(r Retain) int {
 	return min(a.cfg.Log.SegmentsFrom(r.After), int(r.Bytes/a.cfg.Log.SegmentBytes())+1)
 }
 
-// segmentsShort returns how many segments must go to restore the free space that retention must leave.
+// segmentsShort returns how many segments must be deleted so that the disk has the free space that retained segments
+// must leave.
 func (a *walActor) segmentsShort() int {
 	size := a.cfg.Log.SegmentBytes()
 	missing := a.freeBytesMin() - a.cfg.Disk.FreeBytes(a.cfg.Log.Dir())
@@ -96,8 +103,10 @@ func (a *walActor) freeBytesMin() int64 {
 	return max(a.retain.DatabaseBytes, a.tail.DatabaseBytes) + freeSegmentsMin*a.cfg.Log.SegmentBytes()
 }
 
-// shareShortBytes returns how much must go to make Config.AvailablePercent of the file system available. If something
-// else has filled it, deleting everything would gain next to nothing, so retainedPercentMin stays.
+// shareShortBytes returns how many bytes of retained segments must be deleted to make Config.AvailablePercent of the
+// file system available. If other files have filled the file system, deleting all retained segments would gain next
+// to nothing. So retained segments may always use retainedPercentMin percent of the space that would be available
+// without them.
 func (a *walActor) shareShortBytes() int64 {
 	if a.cfg.AvailablePercent == 0 {
 		return 0

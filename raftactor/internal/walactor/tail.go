@@ -21,16 +21,18 @@ type Tail struct {
 	durable proto.Index
 }
 
-// NewTail takes a function that waits for raft's ConfirmCommit, and the way to the wal actor.
+// NewTail returns a Tail of log. confirm must send the raft actor a ConfirmCommit and wait for the result. tell must
+// send a message to the wal actor.
 func NewTail(log *wal.Log, confirm func(context.Context, proto.Index) error, tell func(Message) error) *Tail {
 	return &Tail{reader: wal.NewReader(log), confirm: confirm, tell: tell}
 }
 
-// Read returns about a mebibyte of the entries after an index, up to through, which must be applied. It reads in the
-// caller's goroutine, and is not safe for concurrent use.
+// Read returns about 1 MiB of the entries from after+1 up to at most through. The entry at through must have been
+// applied. Read does its I/O on the caller's goroutine, and is not safe for concurrent use.
 //
-// wal.ErrNotRetained means that the very next entry is unavailable: those before a gap are returned first. The archive
-// joins a chain if it can read one more entry, and would otherwise leave it and join it again for ever.
+// Read returns wal.ErrNotRetained only if the entry after+1 itself is unavailable. If there is a gap further on, the
+// entries before the gap are returned first. The continuous backup relies on this. It continues an existing chain of
+// backups if it can read one more entry, and would otherwise leave and rejoin that chain for ever.
 func (t *Tail) Read(ctx context.Context, after, through proto.Index) ([]*raftpb.Entry, error) {
 	if through > t.durable {
 		if err := t.confirm(ctx, through); err != nil {
@@ -41,7 +43,7 @@ func (t *Tail) Read(ctx context.Context, after, through proto.Index) ([]*raftpb.
 	for {
 		found, err := t.reader.Read(after, through, limits.MessageBytesMax)
 		if reportDamage(err, t.tell) {
-			err = fmt.Errorf("%w: %w", wal.ErrNotRetained, err) // no retry would read them
+			err = fmt.Errorf("%w: %w", wal.ErrNotRetained, err) // a retry cannot read corrupt entries
 		}
 		if !errors.Is(err, wal.ErrNotRetained) || through <= after+1 {
 			return found.Entries, err
@@ -50,7 +52,8 @@ func (t *Tail) Read(ctx context.Context, after, through proto.Index) ([]*raftpb.
 	}
 }
 
-// Retain keeps the entries after an index on the terms of the message Retain, until the next call. It never waits.
+// Retain asks the wal actor to keep the entries after an index, until the next call. The arguments are the fields of
+// the message Retain. It never blocks.
 func (t *Tail) Retain(after proto.Index, bytes, databaseBytes int64) error {
 	return t.tell(Retain{Tail: true, After: after, Bytes: bytes, DatabaseBytes: databaseBytes})
 }

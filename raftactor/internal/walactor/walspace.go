@@ -5,54 +5,57 @@ import (
 	"troupe/raftactor/internal/wal"
 )
 
-// FreeSpace is how much the log surely takes, whatever happens to the disk: wal measures it, raft spends it. The zero
-// value is a log without a limit.
+// FreeSpace is how much the WAL is sure to accept, even if the disk fills up. The wal actor measures it, and the raft
+// actor admits entries against it. The zero value means no limit.
 //
-// The log writes into space that was reserved before, so a full disk does not show in an append but in the reservation
-// of the next segment, long before anything is lost. From then on the room only shrinks, and the end of it belongs to
-// those who need it most: see Use.
+// The WAL writes into preallocated space. So a full disk does not fail an append. It fails the preallocation of the
+// next segment, long before anything is lost. From then on the free space only shrinks, and its last part is kept for
+// the most important entries (see Use).
 type FreeSpace struct {
-	// Limited says that Bytes counts.
+	// Limited is false if there is no limit, in which case Bytes has no meaning.
 	Limited bool
-	// Bytes is what can be appended behind the append that the room is told with, each entry counted as logentry.Bytes.
+	// Bytes is how much can be appended after the append whose completion carried this FreeSpace. Each entry counts as
+	// logentry.Bytes.
 	Bytes int64
-	// Reserve is the part of it that is kept from requests of clients.
+	// Reserve is the part of Bytes that ordinary client requests may not use.
 	Reserve int64
-	// Segment is what an empty segment takes.
+	// Segment is the capacity of an empty segment.
 	Segment int64
-	// Full says that the next segment could not be reserved.
+	// Full means that the next segment could not be preallocated.
 	Full bool
-	// Release is the least index at which a snapshot would give back a segment; 0 when none would.
+	// Release is the lowest index at which a snapshot would release a segment, or 0 if no snapshot would.
 	Release proto.Index
-	// Damaged says that a start would need a damaged segment, until snapshots have given it back.
+	// Damaged means that a start would need a corrupt segment. It stays set until a snapshot has released that segment.
 	Damaged bool
 }
 
-// Use is what an entry is for, and so how much of the log's last room must be left over behind it.
+// Use is the purpose of an entry. It decides how much of FreeSpace.Reserve must still be free after the entry.
 type Use uint8
 
 const (
-	// UseClient is any request of a client: all of the reserve is kept.
+	// UseClient is an ordinary client request or a membership change. It must leave the whole reserve free.
 	UseClient Use = iota
-	// UseFreeing is a request that gives space back, or says that there is none: deletions, compactions, the end of
-	// leases, alarms. Half of the reserve is kept.
+	// UseFreeing is a request that frees space or reports the lack of space: a deletion, a compaction, a lease
+	// revocation or an alarm. It must leave half of the reserve free.
 	UseFreeing
-	// UseOwn is what the cluster itself proposes, what is no request, as changes of the membership, and entries of
-	// another leader: a quarter is kept, for the terms, votes and first entries of raft, and the snapshot records, which
-	// nobody is asked about.
+	// UseOwn is an entry that the cluster itself proposes, or that a follower gets from its leader. It must leave a
+	// quarter of the reserve free. That quarter is for records that are written without a check for space: raft's terms
+	// and votes, the first entry of each term, and snapshot records.
 	UseOwn
 )
 
-// kept is the part of the reserve that must be left over.
+// kept returns how many bytes of the reserve an entry with the given use must leave free.
 func (r *FreeSpace) kept(use Use) int64 { return r.Reserve >> use }
 
-// Fits reports whether the log takes that many bytes behind those that are under way.
+// Fits reports whether the WAL has space for bytes more, after the underWay bytes that were admitted but not yet
+// written.
 func (r *FreeSpace) Fits(underWay, bytes int64, use Use) bool {
 	return !r.Limited || underWay+bytes+r.kept(use) <= r.Bytes
 }
 
-// Oversized reports whether an append might wait for preallocated space for ever. The next segment may be prepared only
-// when a quarter of the current one is used, so an idle WAL is sure to take no more than about three quarters.
+// Oversized reports whether an append of this size might wait for preallocated space for ever. The next segment may
+// not be prepared until a quarter of the current segment is used. So an idle WAL may never have more than about three
+// quarters of a segment free.
 func (r *FreeSpace) Oversized(bytes int64) bool { return bytes+r.Reserve > r.Segment/3*2 }
 
 // FreeSpaceOf returns the space left in the WAL. full means that the next segment could not be preallocated.
