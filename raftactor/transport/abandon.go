@@ -7,10 +7,12 @@ import (
 	"troupe/raftactor/internal/forwarding"
 )
 
-// A proposal waits in its peer's mailbox while the connection is slow or missing. If its caller leaves meanwhile, it
-// goes back to raft instead of to the peer. The callers are asked right before a stream or a request takes the bytes.
+// A forwarded proposal waits in the mailbox of the peer's actor while the connection is slow or missing. If the
+// proposal's caller stops waiting meanwhile, the proposal is returned to raft instead of being sent. The callers are
+// checked right before the bytes are handed to a stream or to a pipeline request.
 
-// Forward is Send for a MsgProp with its callers. It implements raftactor.Transport.
+// Forward is like Send, for a MsgProp together with the callers that wait for its entries. It implements
+// raftactor.Transport.
 func (t *Transport) Forward(proposal forwarding.Proposal) {
 	to := proto.MemberID(proposal.Message.GetTo())
 	if p := t.peer(to); p == nil || !p.enqueue(outgoing(proposal)) {
@@ -19,7 +21,8 @@ func (t *Transport) Forward(proposal forwarding.Proposal) {
 	}
 }
 
-// withoutAbandoned returns to raft the entries whose callers have left. If that is all, the result has no message.
+// withoutAbandoned returns p without the entries whose callers have left, and hands those entries back to raft. If no
+// entry remains, the result's Message is nil.
 func (t *Transport) withoutAbandoned(p forwarding.Proposal) forwarding.Proposal {
 	wanted, abandoned := p.Split()
 	if abandoned != nil {
@@ -28,14 +31,15 @@ func (t *Transport) withoutAbandoned(p forwarding.Proposal) forwarding.Proposal 
 	return wanted
 }
 
-// addWanted adds to a stream's buffer what is still wanted of a message.
+// addWanted adds a message to a stream's buffer, without the entries whose callers have left.
 func (s *sender) addWanted(w *streamWriter, p forwarding.Proposal) {
 	if m := s.t.withoutAbandoned(p).Message; m != nil {
 		w.add(m)
 	}
 }
 
-// callerIndex finds the callers of entries again after the pipeline has joined their messages.
+// callerIndex maps each proposed entry to its caller, so that the callers can be found again after Condense has
+// joined messages.
 type callerIndex map[*raftpb.Entry]forwarding.Caller
 
 func indexCallers(batch []outgoing) callerIndex {

@@ -41,8 +41,8 @@ func closedByPeer(err error) bool {
 		errors.Is(err, syscall.EPIPE)
 }
 
-// Blocker explains why a peer that is running does not talk to this member, and what to do. It returns "" if all peers
-// are reached or seem to be down.
+// Blocker returns a text that explains why a running peer cannot communicate with this member, and what to do about
+// it. It returns "" if every peer is reachable or seems to be down.
 func (t *Transport) Blocker() string {
 	peers := t.table.Load().peers
 	for _, id := range slices.Sorted(maps.Keys(peers)) {
@@ -53,7 +53,8 @@ func (t *Transport) Blocker() string {
 	return ""
 }
 
-// noteBlocker keeps what a failed request to base says about the peer. An inconclusive error changes nothing.
+// noteBlocker updates p.blocker from the error of a failed request to the URL base. An error that suggests that the
+// peer is down clears p.blocker, and an inconclusive error leaves it unchanged.
 func (p *peer) noteBlocker(base string, err error) {
 	foreign, isForeign := errors.AsType[foreignClusterError](err)
 	handshake, inHandshake := errors.AsType[handshakeError](err)

@@ -6,9 +6,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Condense returns fewer messages with the same effect, because each costs the pipeline a request. It drops those that
-// a later one makes stale, and joins proposals and consecutive appends. It changes no message, and keeps the order
-// within each type. It is exported for the simulator.
+// Condense returns fewer messages with the same effect, because the pipeline needs one HTTP request for each message.
+// It drops messages that a later message makes obsolete, and joins proposals and consecutive appends. It does not
+// modify its input messages, and keeps the order within each message type. It is exported for the simulator.
 func Condense(messages []*raftpb.Message) (kept []*raftpb.Message) {
 	latest := map[raftpb.MessageType]int{}
 	for _, m := range messages {
@@ -24,17 +24,18 @@ func Condense(messages []*raftpb.Message) (kept []*raftpb.Message) {
 	return kept
 }
 
-// combine returns one message for two of the same type, or nil if both are needed. Proposals of different terms stay
-// apart: a write that reached the log in another term than its own could be applied twice.
+// combine returns one message that replaces two messages of the same type, or nil if both are needed. Messages of
+// different terms are never combined. That matters for proposals: a write that was appended in another term than the
+// one it is marked with could be applied twice.
 func combine(first, next *raftpb.Message) *raftpb.Message {
 	if first.GetFrom() != next.GetFrom() || first.GetTerm() != next.GetTerm() {
 		return nil
 	}
 	switch kind := next.GetType(); {
 	case kind == raftpb.MsgHeartbeat:
-		return next // its context stands for all read rounds that are still open
+		return next // the newer context covers all read index rounds that are still open
 	case kind == raftpb.MsgHeartbeatResp && (len(next.GetContext()) > 0 || len(first.GetContext()) == 0) &&
-		first.GetRejectHint() == next.GetRejectHint(): // which tells placement's pings from its pongs
+		first.GetRejectHint() == next.GetRejectHint(): // RejectHint distinguishes placement's pings from its pongs
 		return next
 	case kind == raftpb.MsgAppResp && !first.GetReject() && !next.GetReject() && next.GetIndex() >= first.GetIndex():
 		return next

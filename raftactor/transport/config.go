@@ -12,10 +12,10 @@ import (
 	"troupe/proto"
 )
 
-// Raft is the local raft node. Its methods must not wait. They are called from any goroutine, including from within
-// Send.
+// Raft is the local raft node. Its methods must not block. They are called from any goroutine, including from within
+// Transport.Send.
 type Raft interface {
-	// Receive takes over a message from a peer. It is addressed to this member and is not a MsgSnap.
+	// Receive takes ownership of a message from a peer. The message is addressed to this member and is not a MsgSnap.
 	Receive(m *raftpb.Message)
 	// ReportUnreachable reports that messages to a member were dropped or may have been lost.
 	ReportUnreachable(id proto.MemberID)
@@ -23,8 +23,8 @@ type Raft interface {
 	ReportSnapshot(id proto.MemberID, delivered bool)
 	// ReportUndelivered returns a MsgProp of which no byte was sent, so that it is safe to propose again.
 	ReportUndelivered(m *raftpb.Message)
-	// ReportDown is called for a troupe peer whose streams have ended in both directions, and whose URLs all refuse
-	// connections. It follows the last Receive from those streams.
+	// ReportDown reports that a troupe peer's process is gone: its streams have ended in both directions, and all its
+	// URLs refuse connections. The call comes after the last Receive from those streams.
 	ReportDown(id proto.MemberID)
 }
 
@@ -32,7 +32,8 @@ type Raft interface {
 type Snapshots interface {
 	// Open returns the current database and its description, which replaces the Snapshot of the outgoing MsgSnap.
 	Open(ctx context.Context) (s *raftpb.Snapshot, database io.ReadCloser, size int64, err error)
-	// Receive saves and checks the database, then passes m to raft. An error is answered with status 500.
+	// Receive saves and checks the database, and then passes m to raft. If it returns an error, the sender gets HTTP
+	// status 500.
 	Receive(ctx context.Context, m *raftpb.Message, database io.Reader) error
 }
 
@@ -44,8 +45,8 @@ type Config struct {
 	PeerURLs []string
 	// Version is the etcd version announced to peers, as major.minor.patch.
 	Version string
-	// Seeds are members known from a join or bootstrap. They are peers until the membership lists them as members or
-	// as removed.
+	// Seeds are the members that are known from a join or a bootstrap. A seed is treated as a peer until the membership
+	// lists it as a member or as removed. From then on, the membership alone decides.
 	Seeds []proto.Member
 	Dial  DialConfig
 	// ReadTimeout and WriteTimeout limit how long a connection may make no progress. Zero means 5 s.
@@ -53,11 +54,14 @@ type Config struct {
 	// Raft receives messages and reports.
 	Raft      Raft
 	Snapshots Snapshots
-	// Removed is called at most once, when a peer answers that this member was removed. It must not wait. It may be nil.
+	// Removed, if set, is called when a peer responds that this member was removed from the cluster. forced means that
+	// --force-new-cluster removed it. Removed is called at most once, and must not block.
 	Removed func(by proto.MemberID, forced bool)
-	// ForcedOut are the members that --force-new-cluster has removed here. They are told that it was forced.
+	// ForcedOut lists the members that --force-new-cluster has removed on this member. The response to their requests
+	// states that the removal was forced.
 	ForcedOut []proto.MemberID
-	// CalledByOtherCluster gets a URL of each caller that is refused for its cluster ID. It must not wait. It may be nil.
+	// CalledByOtherCluster, if set, is called with a peer URL of each sender whose request is rejected because of its
+	// cluster ID. It must not block.
 	CalledByOtherCluster func(url string)
 	Logger               zerolog.Logger
 	// Metrics may be nil.

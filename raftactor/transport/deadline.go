@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// deadline keeps a connection's deadline at least timeout ahead. It adds an eighth, so that a busy connection resets
-// its timer only a few times per timeout.
+// deadline keeps a connection's deadline at least timeout in the future. It sets the deadline an eighth of timeout
+// later than necessary, so that a busy connection resets its timer only a few times per timeout.
 type deadline struct {
 	timeout time.Duration
 	set     func(time.Time) error
@@ -70,7 +70,8 @@ func newRequestBody(w http.ResponseWriter, body io.Reader, timeout time.Duration
 	}
 }
 
-// Read sets no deadline after the end of the body, where a timeout would cancel the request's context.
+// Read implements io.Reader. It sets no deadline after the end of the body, because a timeout at that point would
+// cancel the request's context.
 func (b *requestBody) Read(p []byte) (n int, _ error) {
 	if b.err == nil {
 		b.err = b.deadline.extend()

@@ -27,7 +27,7 @@ type DialConfig struct {
 	// Resolver resolves the names of peers, which are then dialed directly. If it is nil, the system's resolver,
 	// HTTP_PROXY, HTTPS_PROXY and NO_PROXY apply.
 	Resolver *net.Resolver
-	// TLS secures connections to https and unixs URLs. If it is nil, they are refused.
+	// TLS secures connections to https and unixs URLs. If it is nil, dialing such a URL fails.
 	TLS Connector
 }
 
@@ -42,14 +42,16 @@ func NewHTTPClient(cfg DialConfig) *http.Client {
 	}
 }
 
-// connectionOptions are what differs between streams, the pipeline and snapshots. A zero timeout means none.
+// connectionOptions holds the settings that differ between streams, the pipeline and snapshots. A zero timeout means
+// no timeout.
 type connectionOptions struct {
 	read, write, response time.Duration
-	// idle is how long a connection is kept for another request; 0 means not at all.
+	// idle is how long an idle connection is kept for another request. If it is 0, connections are not reused.
 	idle time.Duration
-	// lastAddress says that a name is dialed at its last address while the resolver fails.
+	// lastAddress means that a host name is dialed at its last known IP address while the resolver fails.
 	lastAddress bool
-	// hedged says that a TLS connection which is slow to open is also tried anew. It is for the few long requests.
+	// hedged means that further TLS connections are attempted in parallel while the first is slow to open (see
+	// hedge.Dial). It is meant for the few long-running requests.
 	hedged bool
 }
 
@@ -59,7 +61,8 @@ type roundTripper struct {
 	unix *http.Transport
 }
 
-// socketKey is the context key of a socket's name. The address that net/http dials may have a port added.
+// socketKey is the context key for the file name of a Unix socket. The name is passed in the context because net/http
+// may add a port to the address that it dials.
 type socketKey struct{}
 
 // dialFunc opens a connection to HOST:PORT.

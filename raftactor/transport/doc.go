@@ -10,27 +10,31 @@
 // # Sending
 //
 // Each peer has an actor for each of its streams, whose mailbox is the only queue: raft/peer/ID/appends for appends,
-// and raft/peer/ID for the rest. Heartbeats and votes therefore never wait for appends on a slow link, and they take
-// the Control lane, where forwarded proposals cannot displace them. A turn encodes its batch and writes it to the
-// connection itself, so a slow peer blocks only its own actors. A message that does not fit in the mailbox, or cannot
-// be written, is dropped and reported to raft.
+// and raft/peer/ID for the rest. Heartbeats and votes therefore never wait for appends on a slow link. They also use
+// the mailbox's Control lane, where forwarded proposals cannot displace them. Each actor encodes its messages and
+// writes them to the connection itself, so a slow peer blocks only its own actors. A message that does not fit in the
+// mailbox, or cannot be written, is dropped and reported to raft.
 //
-// A member that its peers cannot dial has no stream to them. Its pipeline requests overlap, appends leave in order, and
-// what waits meanwhile is condensed: stale heartbeats and responses are dropped, and entries are joined.
+// The receiver of a stream dials it. So a member that its peers cannot dial has no stream on which to send, and uses
+// the pipeline. Pipeline requests overlap, but appends are written in order. Messages that wait for the pipeline are
+// condensed: stale heartbeats and responses are dropped, and entries are joined into fewer messages.
 //
 // No message is sent twice, because a repeated proposal would be applied twice. A proposal of which no byte was written
 // goes back to raft through ReportUndelivered.
 //
-// Snapshots bypass the mailbox. Each has its own goroutine and connection, one at a time per peer.
+// Snapshots bypass the mailbox. Each snapshot has its own goroutine and connection, and a peer is sent only one
+// snapshot at a time.
 //
 // # Receiving
 //
-// Two goroutines per member dial its streams and call Raft.Receive. Host names are resolved at each dial, and a failure
-// selects the member's next URL. A peer counts as reached while one of these streams is open or the last pipeline
-// request succeeded. A stream that is silent for the read timeout is replaced, but read for two more.
+// For each peer, two goroutines dial the peer's streams and call Raft.Receive. Host names are resolved at each dial,
+// and a failure selects the peer's next URL. A peer counts as reachable while one of these streams is open or the last
+// pipeline request succeeded. A stream that delivers nothing for the read timeout is replaced, but is still read for
+// two more timeouts.
 //
-// A sender that is in our cluster but not in our membership becomes a remote: a peer that is answered by pipeline at
-// the URLs in its request. This lets a member with an old log catch up from a leader it has never heard of.
+// A sender that has our cluster ID but is not in our membership becomes a remote: a peer to which messages are sent by
+// pipeline, at the URLs in its request. This lets a member with an old log catch up from a leader that it does not
+// list yet.
 //
 // # TLS
 //
@@ -39,13 +43,18 @@
 //
 // # Routes
 //
-// A host's environment must not cut its member off, so a connection that fails is tried by another route. An https peer
-// is dialed through HTTPS_PROXY first, and directly if that fails (proxyDialer). An http peer is dialed directly first,
-// and through HTTP_PROXY if that fails (httpRouter). NO_PROXY applies to both. A direct connection comes from the
-// address that the kernel picks, and from the advertised address if that fails (directDialer).
+// A host's proxy variables or addresses must not cut its member off, so a failed connection is tried by another route:
+//
+//   - An https peer is dialed through HTTPS_PROXY first, and directly if that fails (proxyDialer).
+//   - An http peer is dialed directly first, and through HTTP_PROXY if that fails (httpRouter).
+//   - A direct connection comes from the source address that the kernel picks, and from the advertised address if that
+//     fails (directDialer).
+//
+// NO_PROXY applies to both proxies.
 //
 // # Removal
 //
-// Status 403 or 410 makes the caller shut down, so only ids in Membership.Removed get them. They are believed only in
-// a response that carries our cluster ID. Messages already queued for a removed member have one second to leave.
+// A response with status 403 or 410 makes the requesting member shut down, so only the IDs in Membership.Removed get
+// these statuses. This member acts on them only if the response carries its own cluster ID. Messages that are already
+// queued for a removed member get one second to be sent.
 package transport

@@ -12,14 +12,15 @@ import (
 	"troupe/raftactor/transport/internal/codec"
 )
 
-// The kernel closes the sockets of a process one after the other, so a peer is checked several times, after pauses that
-// double from the first to the last.
+// The kernel closes the sockets of an exiting process one after the other, so a single check could come too early. A
+// peer is therefore checked several times, after pauses that double from downPauseFirst to downPauseLast.
 const (
 	downPauseFirst = time.Millisecond
 	downPauseLast  = 512 * time.Millisecond
 )
 
-// suspect checks in the background whether a peer that has closed a stream is down.
+// suspect checks in the background whether a troupe peer that has closed a stream is down, and if so calls
+// Raft.ReportDown.
 func (p *peer) suspect() {
 	if !p.isTroupe.Load() || !p.suspected.CompareAndSwap(false, true) {
 		return
@@ -40,8 +41,8 @@ func (p *peer) disconnected() bool {
 	return !reached && p.writers[codec.Messages].Load() == nil && p.writers[codec.Appends].Load() == nil
 }
 
-// refusesAll reports whether every URL refuses a connection. Timeouts and errors of DNS, TLS or an HTTP proxy say
-// nothing about the process.
+// refusesAll reports whether every URL of the peer refuses connections. A timeout, or an error from DNS, TLS or an
+// HTTP proxy, does not count, because it does not show that the peer's process is gone.
 func (p *peer) refusesAll() bool {
 	ctx, cancel := context.WithTimeout(p.ctx, dialTimeoutDefault)
 	defer cancel()

@@ -10,10 +10,11 @@ import (
 	"troupe/raftactor/transport/internal/hedge"
 )
 
-// directHeadStart is how long a request waits for the test of the direct route. A firewall may drop the test's packets.
+// directHeadStart is how long a request waits for the test of the direct route before it uses the proxy. The wait is
+// limited because a firewall may silently drop the test's packets.
 const directHeadStart = 300 * time.Millisecond
 
-// httpRoute says whether requests to an http peer go through HTTP_PROXY.
+// httpRoute records whether requests to an http peer go through HTTP_PROXY.
 type httpRoute uint8
 
 const (
@@ -27,18 +28,19 @@ const (
 var gatewayStatuses = []int{http.StatusForbidden, http.StatusProxyAuthRequired, http.StatusBadGateway,
 	http.StatusServiceUnavailable, http.StatusGatewayTimeout}
 
-// httpRouter chooses the route to the http peers for which HTTP_PROXY and NO_PROXY select a proxy. The variable is
-// often set for the whole machine, with a proxy that cannot reach the peers. Some peers can be reached only through the
-// proxy, however. The route is chosen before a request is sent, so no request is ever sent twice.
+// httpRouter chooses between a direct connection and the proxy, for the http peers for which HTTP_PROXY and NO_PROXY
+// select a proxy. HTTP_PROXY is often set for the whole machine, to a proxy that cannot reach the peers. But some
+// peers can be reached only through the proxy. The route is chosen before a request is sent, so no request is ever
+// sent twice.
 type httpRouter struct {
 	proxyFor        func(*url.URL) (*url.URL, error)
 	direct, proxied *http.Transport
 	routes          *Routes
-	// headStart is directHeadStart, and testTimeout bounds the whole test of the direct route.
+	// headStart is normally directHeadStart. testTimeout bounds the whole test of the direct route.
 	headStart, testTimeout time.Duration
 }
 
-// RoundTrip implements http.RoundTripper. It leaves the proxy for https peers to proxyDialer.
+// RoundTrip implements http.RoundTripper. For an https peer, proxyDialer decides whether to use a proxy.
 func (r *httpRouter) RoundTrip(req *http.Request) (*http.Response, error) {
 	if !r.hasProxy(req.URL) {
 		return r.direct.RoundTrip(req)
@@ -72,9 +74,9 @@ func (r *httpRouter) hasProxy(peer *url.URL) bool {
 	return via != nil
 }
 
-// testDirect reports whether the peer responds directly within directHeadStart. A slower test goes on, so that later
-// requests take the direct route over a slow link too. The test is a request, because some firewalls accept every
-// connection, and then respond with a page of their own.
+// testDirect reports whether the peer responds on a direct connection within directHeadStart. A slower test continues
+// in the background, so that later requests take the direct route even over a slow link. The test is a full HTTP
+// request, because some firewalls accept every connection, and then respond with a page of their own.
 func (r *httpRouter) testDirect(ctx context.Context, peer string) bool {
 	return hedge.HeadStart(ctx, r.headStart, func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), r.testTimeout)
@@ -93,8 +95,8 @@ func (r *httpRouter) testDirect(ctx context.Context, peer string) bool {
 	})
 }
 
-// isFromPeer takes the response to a probe. A member that still waits for its data responds with an error, and with
-// headerTroupe.
+// isFromPeer reports whether the response to a probe comes from a member, and not from a firewall. A member that is
+// still waiting for its data responds with an error, but sets headerTroupe.
 func isFromPeer(resp *http.Response) bool {
 	_, err := readProbeReply(resp)
 	return err == nil || resp.Header.Get(headerTroupe) != ""

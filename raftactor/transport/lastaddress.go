@@ -7,12 +7,16 @@ import (
 	"sync"
 )
 
-// lastAddressesMax bounds the names that are remembered, which outlive their members.
+// lastAddressesMax bounds the number of remembered host names, because a name is not forgotten when its member
+// leaves.
 const lastAddressesMax = 256
 
-// lastAddresses dials the address that a name had last while the resolver does not answer. A silent stream is replaced
-// where etcd would wait for it to recover, and that must not make a healed link depend on DNS. It is for streams only,
-// which name their recipient: a member that has inherited the address refuses them.
+// lastAddresses remembers the IP address at which each host name was last reached, and dials that address while the
+// resolver fails. troupe replaces an inactive stream with a new connection, whereas etcd waits for the stream to
+// recover. Without lastAddresses, a healed link would therefore also need working DNS.
+//
+// It is used only for streams. A stream request names its recipient, so another member that has taken over the
+// address rejects the request.
 type lastAddresses struct {
 	mu     sync.Mutex
 	byName map[string]string
@@ -30,7 +34,7 @@ func (l *lastAddresses) dial(ctx context.Context, dialer *net.Dialer, address st
 			return conn, nil
 		}
 	}
-	return nil, err // a refusal at the old address says nothing about the member
+	return nil, err // not lastErr: a refusal at the old address does not show that the member is down
 }
 
 func (l *lastAddresses) remember(name, address string) {

@@ -7,7 +7,7 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// describeClose explains an error such as a bare EOF.
+// describeClose adds an explanation to an error that means that the peer closed the connection, such as a bare EOF.
 func describeClose(err error) error {
 	if closedByPeer(err) {
 		return fmt.Errorf("the peer closed the connection: %w", err)
@@ -15,7 +15,7 @@ func describeClose(err error) error {
 	return err
 }
 
-// limitedLog limits the rate of log lines by topic. Topics are constants, which bounds the map.
+// limitedLog limits the rate of log lines by topic. Topics must be constants, so that the map stays small.
 type limitedLog struct {
 	zerolog.Logger
 	mu     sync.Mutex
@@ -31,12 +31,14 @@ func (l *limitedLog) problem(topic string) *zerolog.Event {
 	return l.event(zerolog.WarnLevel, topic, 1)
 }
 
-// change starts a line about a change of state. Only a flapping connection reaches its limit.
+// change starts a log line about a change of state. Its rate limit is so high that only a flapping connection reaches
+// it.
 func (l *limitedLog) change(level zerolog.Level, topic string) *zerolog.Event {
 	return l.event(level, topic, 12)
 }
 
-// event returns nil, which zerolog treats as a disabled event, after burst calls within logInterval.
+// event starts a log line. After burst calls for the topic within logInterval it returns nil, which zerolog treats as
+// a disabled event.
 func (l *limitedLog) event(level zerolog.Level, topic string, burst uint32) *zerolog.Event {
 	l.mu.Lock()
 	defer l.mu.Unlock()

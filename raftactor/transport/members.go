@@ -74,7 +74,8 @@ func (t *Transport) reportOtherCluster(header http.Header) {
 	}
 }
 
-// heardFrom notes a request from a sender in our cluster. A sender that is not a member becomes a remote.
+// heardFrom records a request from a sender in this cluster. If the sender is not in the membership, it becomes a
+// remote: a peer that is reached only by pipeline, at the URLs in the request's header.
 func (t *Transport) heardFrom(id proto.MemberID, header http.Header) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -96,7 +97,8 @@ func (t *Transport) heardFrom(id proto.MemberID, header http.Header) {
 	p.pipelineFailed.Store(nil)
 }
 
-// PeerURLs returns those of a member, or those that another sender has told. It returns nil for an unknown ID.
+// PeerURLs returns the peer URLs of a member. For a sender that is not in the membership, it returns the URLs from
+// that sender's requests. It returns nil for an unknown ID.
 func (t *Transport) PeerURLs(id proto.MemberID) []string {
 	if p := t.peer(id); p != nil {
 		return p.urls.all()
@@ -104,8 +106,8 @@ func (t *Transport) PeerURLs(id proto.MemberID) []string {
 	return nil
 }
 
-// addRemote adds a pipeline-only peer. At the limit it replaces the one that has been silent for longest. The caller
-// holds mu.
+// addRemote adds a peer that is not in the membership and is reached only by pipeline. If there are already
+// remotesMax such peers, it replaces the one whose last request is oldest. The caller holds mu.
 func (t *Transport) addRemote(id proto.MemberID, urls []string) *peer {
 	next := *t.table.Load()
 	next.peers = maps.Clone(next.peers)

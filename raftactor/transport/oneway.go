@@ -5,8 +5,9 @@ import (
 	"troupe/raftactor/transport/internal/codec"
 )
 
-// OneWay reports whether this member reaches a peer that has no stream open to it. A peer counts as reached
-// until the first attempt has ended, so that a slow one is not taken for dead.
+// OneWay reports whether this member can reach a peer, but the peer has not opened its message stream to this member.
+// A peer counts as reachable until the first connection attempt has ended, so that a slow peer is not mistaken for a
+// dead one.
 func (t *Transport) OneWay(id proto.MemberID) bool {
 	p := t.peer(id)
 	if p == nil {
@@ -17,7 +18,7 @@ func (t *Transport) OneWay(id proto.MemberID) bool {
 	return (reached || untried) && p.writers[codec.Messages].Load() == nil
 }
 
-// Unresolved reports whether the last attempt to reach a peer found no address for its host name.
+// Unresolved reports whether the last attempt to reach a peer failed to resolve the peer's host name.
 func (t *Transport) Unresolved(id proto.MemberID) bool {
 	p := t.peer(id)
 	return p != nil && p.status.unresolved.Load()

@@ -32,17 +32,17 @@ type peer struct {
 	name    atomic.Pointer[string] // nil until the membership has one
 	blocker atomic.Pointer[string] // why requests fail although the peer is running
 
-	member          atomic.Bool  // false for a remote
-	isTroupe        atomic.Bool  // as of its latest stream
-	etcdStreams     atomic.Int32 // open streams from it without headerTroupe
-	suspected       atomic.Bool  // a check whether it is down is running
+	member          atomic.Bool  // false for a sender that is not in the membership
+	isTroupe        atomic.Bool  // whether the peer's latest stream had headerTroupe
+	etcdStreams     atomic.Int32 // open streams from the peer without headerTroupe
+	suspected       atomic.Bool  // suspect is checking whether the peer is down
 	sendingSnapshot atomic.Bool
 	writers         [codec.Kinds]atomic.Pointer[streamWriter]
 	pipelineFailed  atomic.Pointer[time.Time]
 	posted          atomic.Bool // the last pipeline request succeeded
 	epochs          [codec.Kinds]atomic.Pointer[epoch]
 	stoppedSenders  atomic.Int32
-	transfer        atomic.Pointer[transfer] // of the latest snapshot
+	transfer        atomic.Pointer[transfer] // the latest snapshot transfer to the peer
 	lastHeard       time.Time                // guarded by Transport.mu
 }
 
@@ -88,7 +88,7 @@ func (p *peer) knownName() string {
 	return *p.name.Load()
 }
 
-// addName adds the peer's name to a log line, if it is known. p may be nil.
+// addName adds the peer's name to a log line, if the name is known. p may be nil.
 func (p *peer) addName(field string, e *zerolog.Event) *zerolog.Event {
 	if name := p.knownName(); name != "" {
 		return e.Str(field, name)
@@ -115,7 +115,7 @@ func (p *peer) setMember(name string, urls []string) {
 	p.t.tasks.Go(p.runProbes)
 }
 
-// retire ends the peer when its mailboxes are empty, or after flushTimeout.
+// retire shuts the peer down once its actors' mailboxes are empty, or after flushTimeout at the latest.
 func (p *peer) retire() {
 	for _, s := range p.senders {
 		s.Retire()
@@ -123,7 +123,7 @@ func (p *peer) retire() {
 	time.AfterFunc(p.t.flushTimeout, p.cancel)
 }
 
-// enqueue reports whether the mailbox took o.
+// enqueue puts o into the mailbox of one of the peer's two actors, and reports whether the mailbox accepted it.
 func (p *peer) enqueue(o outgoing) bool {
 	m := o.Message
 	lane := actors.Control
@@ -132,7 +132,7 @@ func (p *peer) enqueue(o outgoing) bool {
 	}
 	kind := codec.Messages
 	if m.GetType() == raftpb.MsgApp && (p.writers[codec.Appends].Load() != nil || p.writers[kind].Load() == nil) {
-		kind = codec.Appends // unless only the other stream is open
+		kind = codec.Appends // unless only the message stream is open
 	}
 	err := p.senders[kind].Tell(lane, o)
 	if errors.Is(err, actors.ErrFull) {

@@ -22,11 +22,12 @@ import (
 	"troupe/raftactor/transport/internal/codec"
 )
 
-// epoch is the context of the pipeline requests that a sender began since the peer last opened its stream.
+// epoch groups the pipeline requests that a sender has begun since the peer last opened its stream. They share ctx,
+// so that they can be canceled together once a new stream is open.
 type epoch struct {
 	ctx    context.Context
 	cancel context.CancelFunc
-	// over is closed when the peer opens the next stream. The sender then waits no longer for these requests.
+	// over is closed when the peer opens the next stream. The sender then stops waiting for this epoch's requests.
 	over chan struct{}
 }
 
@@ -40,7 +41,7 @@ func (p *peer) nextEpoch(kind codec.Kind) *epoch {
 	return previous
 }
 
-// await waits for a request's event or the epoch's end.
+// await blocks until event is closed or the epoch is over.
 func (e *epoch) await(event <-chan struct{}) {
 	select {
 	case <-event:
@@ -48,17 +49,21 @@ func (e *epoch) await(event <-chan struct{}) {
 	}
 }
 
-// sendByPipeline posts the messages of a turn that found no stream. While the peer takes them, requests overlap, so the
-// round trip does not limit their number. Otherwise they go one at a time, and for redialInterval after a failure they
-// are dropped without an attempt, which empties the mailbox of a dead peer. A stream that opens gets the rest.
+// sendByPipeline sends a batch of messages as HTTP POST requests, because no stream to the peer is open.
+//   - If the last request succeeded, requests overlap, so that the round-trip time does not limit their rate.
+//   - Otherwise they are sent one at a time.
+//   - For redialInterval after a failure, messages are dropped without an attempt, which empties the mailbox of a
+//     dead peer.
+//   - If a stream opens meanwhile, the remaining messages are sent on the stream.
 //
-// The turn ends with a pause that grows with the running requests. What gathers in the mailbox meanwhile is condensed.
+// The batch ends with a pause that grows with the number of running requests. The messages that collect in the
+// mailbox during that pause form the next batch, and are condensed together.
 func (s *sender) sendByPipeline(messages []*raftpb.Message, callers callerIndex) {
 	if s.posted.Load() {
 		messages = Condense(messages)
 	}
 	for len(messages) > 0 {
-		m, e := messages[0], s.epochs[s.kind].Load() // before the stream, whose opening ends it
+		m, e := messages[0], s.epochs[s.kind].Load() // load the epoch first, because a stream that opens ends it
 		if w := s.writers[s.kind].Load(); w != nil {
 			for _, m := range messages {
 				s.addWanted(w, callers.proposalOf(m))
@@ -99,8 +104,8 @@ func (s *sender) sendByPipeline(messages []*raftpb.Message, callers callerIndex)
 	}
 }
 
-// startPost posts m in the background, and then frees the slot that the caller took. written is closed no later than
-// done.
+// startPost posts m in the background, and afterwards frees the slot in s.posts that the caller took. written is
+// closed when the request has been written, and done when it has ended. written is closed no later than done.
 func (s *sender) startPost(ctx context.Context, m forwarding.Proposal) (written, done chan struct{}) {
 	written, done = make(chan struct{}), make(chan struct{})
 	wrote := sync.OnceFunc(func() { close(written) })
@@ -109,7 +114,7 @@ func (s *sender) startPost(ctx context.Context, m forwarding.Proposal) (written,
 		defer close(done)
 		defer wrote()
 		err := s.post(ctx, m, wrote)
-		// Each round leaves out at least one entry.
+		// The loop ends, because each iteration removes at least one entry from m.
 		for errors.Is(err, errCallerLeft) {
 			if m = s.t.withoutAbandoned(m); m.Message == nil {
 				return
@@ -124,10 +129,10 @@ func (s *sender) startPost(ctx context.Context, m forwarding.Proposal) (written,
 	return written, done
 }
 
-// errCallerLeft says that nothing was sent, because a caller left during the dial.
+// errCallerLeft means that nothing was sent, because the caller of a proposal stopped waiting during the dial.
 var errCallerLeft = errors.New("a proposal's caller has left")
 
-// post makes one request. The result is nil if the peer took the message.
+// post sends one message in one pipeline request. It returns nil if the peer accepted the message.
 func (p *peer) post(ctx context.Context, wanted forwarding.Proposal, wrote func()) error {
 	m := wanted.Message
 	data, err := pb.Marshal(m)
@@ -151,7 +156,7 @@ func (p *peer) post(ctx context.Context, wanted forwarding.Proposal, wrote func(
 		},
 		WroteRequest: func(httptrace.WroteRequestInfo) { wrote() },
 	})
-	// net/http repeats a POST only if it wrote none of it.
+	// net/http retries a POST only if it has written none of it, so the message is never sent twice.
 	err = p.do(ctx, request{via: p.t.pipeline, method: http.MethodPost, path: pathPipeline,
 		contentType: "application/protobuf", body: bytes.NewReader(data), status: http.StatusNoContent})
 	if abandoned.Load() {

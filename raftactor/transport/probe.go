@@ -30,7 +30,8 @@ func readProbeReply(resp *http.Response) (reply probeReply, _ error) {
 	return reply, nil
 }
 
-// runProbes probes the peer while it is reached. The stream readers report a peer that is down.
+// runProbes measures the round-trip time and the clock difference while the peer is reachable. It does not report an
+// unreachable peer, because the stream readers do that.
 func (p *peer) runProbes() {
 	for wait := redialInterval; actors.Pause(p.ctx, wait) == nil; {
 		wait = redialInterval

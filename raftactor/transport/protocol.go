@@ -23,14 +23,14 @@ const (
 	headerMinVersion = "X-Min-Cluster-Version"
 	headerCluster    = "X-Etcd-Cluster-ID"
 	headerPeerURLs   = "X-PeerURLs"
-	// headerTroupe marks the streams of a troupe member, and the responses of one that waits for its data.
-	// etcd ignores it.
+	// headerTroupe marks the streams of a troupe member, and the responses of a troupe member that is still waiting for
+	// its data. etcd ignores the header.
 	headerTroupe = "X-Troupe"
 
 	minClusterVersion = "3.0.0"
 )
 
-// Peers and installers match these texts.
+// Peers and installers match the texts of these errors, so the texts must not change.
 var (
 	errVersion       = errors.New("incompatible version")
 	errCluster       = errors.New("cluster ID mismatch")
@@ -38,7 +38,7 @@ var (
 	errUnknownSender = errors.New("error sender not found")
 	errRemovedSender = errors.New("removed member")
 	errRemoved       = errors.New("the member has been permanently removed from the cluster")
-	// errForcedSender is troupe's own. etcd reads only the status of that refusal.
+	// errForcedSender exists only in troupe. etcd reads only the HTTP status of that response, and not its text.
 	errForcedSender = errors.New("removed member, by --force-new-cluster")
 	errForcedOut    = fmt.Errorf("%w, by --force-new-cluster", errRemoved)
 )

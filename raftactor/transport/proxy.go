@@ -10,9 +10,9 @@ import (
 	"troupe/raftactor/transport/internal/tunnel"
 )
 
-// proxyDialer connects to the https peers for which HTTPS_PROXY and NO_PROXY select a proxy. The variable is often set
-// for the whole machine, with a proxy that cannot reach the peers or whose address they reject. It therefore falls back
-// to a direct connection, and keeps to the route that worked last.
+// proxyDialer connects to the https peers for which HTTPS_PROXY and NO_PROXY select a proxy. HTTPS_PROXY is often set
+// for the whole machine, to a proxy that cannot reach the peers or whose address the peers reject. proxyDialer
+// therefore falls back to a direct connection, and from then on first tries the route that worked last.
 type proxyDialer struct {
 	proxyFor     func(*url.URL) (*url.URL, error)
 	direct       *directDialer
@@ -64,8 +64,8 @@ func (d *proxyDialer) secure(ctx context.Context, conn net.Conn, address string)
 	return connectTLS(ctx, d.direct.tls, conn, address)
 }
 
-// trialConn reports whether the peer answers or ends the connection. With TLS 1.3, the first read is the earliest that
-// a caller learns of its rejection.
+// trialConn calls onResult once, with whether the peer has sent data or has ended the connection instead. It is
+// needed because with TLS 1.3, a client learns only at its first read that the server has rejected it.
 type trialConn struct {
 	net.Conn
 	onResult func(accepted bool)

@@ -23,7 +23,8 @@ type request struct {
 	method, path string
 	contentType  string
 	body         io.Reader
-	// status is the status of success. Then read, if set, is called with the response body.
+	// status is the HTTP status that means success. After a success, read is called with the response body, if read is
+	// set.
 	status int
 	read   func(io.Reader)
 }
@@ -94,7 +95,8 @@ func (p *peer) roundTrip(ctx context.Context, base string, r request) error {
 	return nil
 }
 
-// warnOfOldRelease names a peer below the minimum release. Refusing it could cost a running cluster its quorum.
+// warnOfOldRelease logs a warning if the peer runs an etcd release older than the minimum. The peer is not rejected,
+// because that could cost a running cluster its quorum.
 func (p *peer) warnOfOldRelease(version string) {
 	minimum, older := etcdversion.MinimumRelease(version)
 	if !older {
@@ -126,7 +128,7 @@ func (p *peer) responseError(resp *http.Response) error {
 	switch {
 	case text == errForcedSender.Error():
 		return errForcedOut
-	// etcd also answers 403 to a message for another id, as happens when a new member takes over a URL.
+	// etcd also responds with 403 to a message for another ID, as happens when a new member takes over a URL.
 	case resp.StatusCode == http.StatusGone,
 		resp.StatusCode == http.StatusForbidden && !strings.Contains(text, "mismatch"):
 		return errRemoved
@@ -152,7 +154,8 @@ func (p *peer) logFailure(base string, err error) {
 		p.log.problem("cluster").Str("remote-peer-url", base).Str("remote-peer-cluster-id", string(foreign)).
 			Stringer("local-member-cluster-id", p.t.cfg.Cluster).Err(err).Str("hint", adviceCluster).
 			Msg(ignored + "cluster ID mismatch")
-		// Cardano's Hydra looks for this level and message of etcd. Scripts that delete data look for the field error.
+		// Cardano's Hydra searches the log for etcd's message at this level, so log that too. This line has no "error"
+		// field, because some scripts delete the data directory when they find the mismatch in that field.
 		p.log.event(zerolog.ErrorLevel, "cluster as etcd", 1).Str("remote-peer-url", base).
 			Str("remote-peer-cluster-id", string(foreign)).Stringer("local-member-cluster-id", p.t.cfg.Cluster).
 			Msg("request sent was ignored due to cluster ID mismatch")

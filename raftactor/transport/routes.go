@@ -5,7 +5,8 @@ import (
 	"sync"
 )
 
-// routesMax bounds the addresses that Routes remembers, because they outlive their members.
+// routesMax bounds the number of addresses that Routes remembers, because an address is not forgotten when its member
+// leaves.
 const routesMax = 256
 
 // Routes remembers how each peer address was last reached. All connections of a member share one Routes, so that only
@@ -46,7 +47,8 @@ func (r *Routes) setHTTP(address string, http httpRoute) {
 	r.update(address, func(known *route) { known.http = http })
 }
 
-// replaceHTTP changes nothing if another request has changed the route meanwhile.
+// replaceHTTP changes the route for address to the value to, but only if it still has the value from. Another request
+// may have changed it meanwhile.
 func (r *Routes) replaceHTTP(address string, from, to httpRoute) {
 	r.update(address, func(known *route) {
 		if known.http == from {

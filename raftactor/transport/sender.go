@@ -26,7 +26,7 @@ type sender struct {
 	*peer
 	kind      codec.Kind
 	stopTicks func()
-	// posts is the semaphore of its pipeline requests.
+	// posts is the semaphore that limits this sender's concurrent pipeline requests.
 	posts chan struct{}
 	// lost counts the messages of this turn that may not have arrived.
 	lost int

@@ -16,7 +16,7 @@ import (
 
 const logRejectedMessage = "rejected Raft message"
 
-// refusal is the answer to a request that failed.
+// refusal is the error response to a request.
 type refusal struct {
 	status int
 	err    error
@@ -24,7 +24,7 @@ type refusal struct {
 	message string
 }
 
-// Serve answers the raft paths on l and passes all other requests to api, which may be nil. It closes l, and returns
+// Serve handles the raft paths on l, and passes all other requests to api, which may be nil. It closes l, and returns
 // nil after Stop. It may be called for several listeners.
 func (t *Transport) Serve(l net.Listener, api http.Handler) error {
 	if api == nil {
@@ -116,8 +116,8 @@ func (t *Transport) serveRaft(
 
 func (t *Transport) refuse(w http.ResponseWriter, r *http.Request, refused *refusal) {
 	header := func(name string) string { return fmt.Sprintf("%.64s", r.Header.Get(name)) }
-	// The field is not named "error": Bitnami's start script deletes the data directory of a member that logs
-	// "error":"cluster ID mismatch", and here it is the caller that was refused.
+	// The log field for the error is named "reason" and not "error". Bitnami's start script deletes the data directory
+	// of a member that logs "error":"cluster ID mismatch", but here it is the sender of the request that was rejected.
 	line := t.log.problem(refused.message)
 	if errors.Is(refused.err, errCluster) {
 		line = line.Str("remote-peer-url", fmt.Sprintf("%.256s", r.Header.Get(headerPeerURLs))).Str("hint", adviceCluster)
@@ -137,7 +137,9 @@ func (t *Transport) removalOf(sender proto.MemberID) error {
 	return errRemovedSender
 }
 
-// rejectMessage answers 403 only if the sender itself was removed, not if it forwards a removed member's message.
+// rejectMessage returns the response to a raft message that was not accepted. The status is 403, which makes the
+// sender shut down, only if the sender itself was removed. It is not 403 if the sender merely forwards a removed
+// member's message.
 func (t *Transport) rejectMessage(sender proto.MemberID, err error) *refusal {
 	switch {
 	case t.isRemoved(sender):

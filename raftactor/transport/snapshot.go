@@ -30,8 +30,8 @@ func (t *transfer) moved() {
 	t.progress()
 }
 
-// startSnapshot starts a transfer, unless the peer is not reached or one is running. If it returns true, the outcome
-// will be reported to raft.
+// startSnapshot starts sending a snapshot, unless the peer is unreachable or another transfer to it is running. If it
+// returns true, the outcome will be reported to raft.
 func (p *peer) startSnapshot(m *raftpb.Message) bool {
 	if _, reached := p.status.reached(); !reached || p.sendingSnapshot.Swap(true) || !p.t.beginTask() {
 		return false
@@ -48,7 +48,8 @@ func (p *peer) startSnapshot(m *raftpb.Message) bool {
 	return err == nil
 }
 
-// sendSnapshot ends with the peer's context. job only learns of the progress.
+// sendSnapshot sends the current database to the peer. It is canceled through the peer's context. The context job is
+// used only to report progress.
 func (p *peer) sendSnapshot(job context.Context, m *raftpb.Message) error {
 	ctx, cancel := context.WithCancel(p.ctx)
 	defer cancel()
@@ -80,8 +81,9 @@ func (p *peer) sendSnapshot(job context.Context, m *raftpb.Message) error {
 	return nil
 }
 
-// snapshotBody turns a database of the wrong length into a read error. The protocol has no checksum: the receiver
-// detects an incomplete database only because net/http omits the final chunk after such an error.
+// snapshotBody reads the database for a snapshot request, and returns an error if the database does not have the
+// announced length. The protocol has no checksum. The receiver detects an incomplete database only because net/http
+// omits the final chunk after such a read error.
 type snapshotBody struct {
 	mu        sync.Mutex // net/http may still read after an early response
 	database  io.ReadCloser
@@ -119,7 +121,8 @@ func (t *Transport) serveSnapshot(w http.ResponseWriter, r *http.Request) *refus
 	default:
 		return &refusal{http.StatusServiceUnavailable, errBusy, "rejected database snapshot"}
 	}
-	// The transfer may outlast the server's write timeout. If this fails, so does writing the response.
+	// The transfer may outlast the server's write timeout, so the deadline is renewed at the end. If that fails, writing
+	// the response fails too.
 	defer func() { _ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(responseTimeout)) }()
 	body := newRequestBody(w, r.Body, snapshotTimeoutFactor*t.cfg.ReadTimeout)
 	m, database, err := codec.ReadSnapshotHead(body)

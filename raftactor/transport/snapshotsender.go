@@ -9,12 +9,12 @@ import (
 	"troupe/actors"
 )
 
-// snapshotSent is the end of the job, and the only message of a snapshotSender.
+// snapshotSent is the result of the job that sends a snapshot. It is the only message of a snapshotSender.
 type snapshotSent struct{ err error }
 
 var snapshotMailbox = actors.Reject[snapshotSent](actors.Bound{Messages: 4, Bytes: 4 << 10})
 
-// snapshotSender is the actor that owns one transfer, and ends with it.
+// snapshotSender is the actor for one snapshot transfer. It stops when the transfer ends.
 type snapshotSender struct {
 	peer    *peer
 	message *raftpb.Message
@@ -24,7 +24,7 @@ type snapshotSender struct {
 // Start implements actors.Behavior.
 func (s *snapshotSender) Start(self actors.Self[snapshotSent]) error {
 	p, m := s.peer, s.message
-	// Nothing moves while the receiver checks the database, which may take until responseTimeout.
+	// The job reports no progress while the receiver checks the database, which may take up to responseTimeout.
 	self.Go(actors.Job[snapshotSent]{Name: "send snapshot", StuckAfter: responseTimeout,
 		Run: func(ctx context.Context) snapshotSent {
 			return snapshotSent{p.metrics.sent.measureSnapshot(func() error { return p.sendSnapshot(ctx, m) })}
@@ -46,7 +46,8 @@ func (s *snapshotSender) Handle(self actors.Self[snapshotSent], batch []snapshot
 // Stop implements actors.Behavior.
 func (s *snapshotSender) Stop() {}
 
-// report runs once the actor's name is free for the next transfer.
+// report tells raft the outcome of the transfer. It runs after the actor has stopped, so that the actor's name is
+// free for the next transfer.
 func (s *snapshotSender) report(error) {
 	p := s.peer
 	p.sendingSnapshot.Store(false)

@@ -24,7 +24,7 @@ type directDialer struct {
 	dialer  *net.Dialer
 	tls     Connector
 	routes  *Routes
-	// last is nil unless a name is dialed at its last address while the resolver fails.
+	// last, if set, dials a host name at its last known IP address while the resolver fails.
 	last *lastAddresses
 	log  *limitedLog
 }
@@ -35,7 +35,8 @@ func (d *directDialer) dial(ctx context.Context, address string) (net.Conn, erro
 	return conn, err
 }
 
-// dialTLS returns a connection with TLS. If the peer rejects it, the next connection comes from the other source.
+// dialTLS returns a connection with TLS. If the peer rejects the connection, the next dial uses the other source
+// address: the advertised address instead of the kernel's choice, or the reverse.
 func (d *directDialer) dialTLS(ctx context.Context, address string) (net.Conn, error) {
 	socket, source, err := d.connect(ctx, address)
 	if err != nil {
@@ -64,7 +65,8 @@ func (d *directDialer) dialTLS(ctx context.Context, address string) (net.Conn, e
 	}}, nil
 }
 
-// connect tries the remembered source and then the other one. It returns the source that it has used.
+// connect dials from the source address that is remembered for address, and if that fails, from the other source. It
+// returns the source that it has used, which is the zero value for the kernel's choice.
 func (d *directDialer) connect(ctx context.Context, address string) (net.Conn, netip.Addr, error) {
 	known := d.routes.get(address)
 	conn, err := d.connectFrom(ctx, known.source, address)
@@ -73,7 +75,8 @@ func (d *directDialer) connect(ctx context.Context, address string) (net.Conn, n
 		return conn, known.source, err
 	}
 	if other, exists := d.otherSource(ctx, known.source, failure.Addr); exists {
-		// The peer is most often just down, and the next attempt from the first source must not wait for long.
+		// Most often the peer is just down. Use a short timeout, so that the next attempt from the first source is not
+		// delayed for long.
 		ctx, cancel := context.WithTimeout(ctx, d.dialer.Timeout/4)
 		defer cancel()
 		if conn, otherErr := d.connectFrom(ctx, other, address); otherErr == nil {
@@ -84,8 +87,8 @@ func (d *directDialer) connect(ctx context.Context, address string) (net.Conn, n
 	return nil, known.source, err // a firewall that refuses the other source does not mean that the peer is down
 }
 
-// peerStopped reports whether the peer refuses a source from which it has accepted the last connection. Trying another
-// source would then only delay the failover.
+// peerStopped reports whether the peer has refused a connection from the same source address from which it accepted
+// the last connection. The peer has then stopped, and trying another source would only delay the failover.
 func (r route) peerStopped(failure *net.OpError) bool {
 	if !errors.Is(failure, syscall.ECONNREFUSED) || !r.connectedFrom.IsValid() {
 		return false
@@ -114,8 +117,9 @@ func (d *directDialer) connectFrom(ctx context.Context, source netip.Addr, addre
 	return rawsocket.Wrap(conn), nil
 }
 
-// otherSource returns the source to try after a connection from the given one has failed. There is none in the usual
-// case, in which the kernel picks an advertised address by itself.
+// otherSource returns the source address to try after a connection from the source failed has failed. The zero
+// address stands for the kernel's choice. ok is false in the usual case, in which the kernel already picks an
+// advertised address.
 func (d *directDialer) otherSource(ctx context.Context, failed netip.Addr, remote net.Addr) (_ netip.Addr, ok bool) {
 	if failed.IsValid() {
 		return netip.Addr{}, true
@@ -146,13 +150,13 @@ func kernelSource(remote net.Addr) netip.Addr {
 	return localIP(conn)
 }
 
-// localIP returns the zero value for a Unix socket.
+// localIP returns the local IP address of conn, or the zero value for a Unix socket.
 func localIP(conn net.Conn) netip.Addr {
 	local, _ := netip.ParseAddrPort(conn.LocalAddr().String())
 	return local.Addr()
 }
 
-// ownAddresses returns the addresses of one family that the advertised hosts have.
+// ownAddresses returns the IPv4 or the IPv6 addresses of the hosts in this member's advertised peer URLs.
 func (d *directDialer) ownAddresses(ctx context.Context, ipv4 bool) (own []netip.Addr) {
 	ctx, cancel := context.WithTimeout(ctx, d.dialer.Timeout)
 	defer cancel()

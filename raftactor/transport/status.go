@@ -11,13 +11,14 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// status tracks whether a peer is reached: a stream from it is open, or the last pipeline request succeeded.
+// status tracks whether a peer is reachable, which means that a stream from the peer is open, or that the last
+// pipeline request to it succeeded.
 type status struct {
 	log     *limitedLog
 	metrics *peerMetrics
-	since   atomic.Pointer[time.Time] // nil while not reached
-	tried   atomic.Bool               // an attempt to reach it has succeeded or failed
-	// unresolved says that the last attempt found no address for its host name.
+	since   atomic.Pointer[time.Time] // nil while the peer is unreachable
+	tried   atomic.Bool               // an attempt to reach the peer has succeeded or failed
+	// unresolved means that the last attempt failed to resolve the peer's host name.
 	unresolved atomic.Bool
 
 	mu      sync.Mutex

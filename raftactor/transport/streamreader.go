@@ -16,7 +16,7 @@ import (
 	"troupe/raftactor/transport/internal/codec"
 )
 
-// readStreams keeps one stream from the peer open until the peer ends.
+// readStreams keeps one stream of the given kind from the peer open, and redials it until the peer's context ends.
 func (p *peer) readStreams(kind codec.Kind) {
 	for running := true; running; running = actors.Pause(p.ctx, redialInterval) == nil {
 		over := make(chan struct{})
@@ -26,7 +26,8 @@ func (p *peer) readStreams(kind codec.Kind) {
 			path := pathStream + kind.String() + "/" + p.t.cfg.Member.String()
 			err := p.do(p.ctx, request{via: p.t.streams, method: http.MethodGet, path: path, status: http.StatusOK,
 				read: func(body io.Reader) { p.readStream(kind, body, next) }})
-			// A member that does not know us yet refuses streams, but it still takes pipeline requests and snapshots.
+			// A peer that does not have this member in its membership yet rejects streams. It still accepts pipeline requests
+			// and snapshots, so that error does not make it count as unreachable.
 			if err != nil && !errors.Is(err, errUnknownSender) {
 				p.status.failed(err)
 			}
@@ -36,9 +37,9 @@ func (p *peer) readStreams(kind codec.Kind) {
 	}
 }
 
-// readStream receives until the stream ends. One that is silent for the read timeout counts as lost, and next is
-// called to replace it. It is still read for a while: it may hold forwarded proposals, which nobody sends again, and
-// which TCP delivers when a short partition has ended.
+// readStream receives messages until the stream ends. If the stream delivers nothing for the read timeout, it counts
+// as lost, and next is called to open a replacement. The old stream is still read for a while. It may hold forwarded
+// proposals, which nobody sends again, and which TCP delivers once a short partition has ended.
 func (p *peer) readStream(kind codec.Kind, body io.Reader, next func()) {
 	p.logStreamOpened("stream-reader-type", kind)
 	p.status.streamOpened()
@@ -65,12 +66,14 @@ func (p *peer) loseStream(kind codec.Kind, err error) {
 		p.suspect()
 		return
 	}
-	// Silence suggests a partition, in which writes succeed until the socket buffer is full, and after which TCP is slow
-	// to retransmit. etcd does not always redial a silent stream, so close the opposite direction too.
+	// A timeout suggests a partition. During a partition, writes succeed until the socket buffer is full, and afterwards
+	// TCP is slow to retransmit. etcd does not always redial an inactive stream, so close the stream in the opposite
+	// direction too.
 	if w := p.writers[kind].Load(); w != nil {
 		p.detach(w, err)
 	}
-	// A snapshot that moves is no victim of a partition. It may be what has delayed the stream on a slow link.
+	// Cancel a snapshot transfer only if it is stuck too. A transfer that makes progress is not cut off by a partition,
+	// and on a slow link it may be what has delayed the stream.
 	if t := p.transfer.Load(); t != nil && time.Since(*t.movedAt.Load()) >= p.t.cfg.ReadTimeout/2 {
 		t.cancel()
 	}
@@ -102,7 +105,8 @@ func (t *Transport) deliver(sender proto.MemberID, m *raftpb.Message) error {
 	return nil
 }
 
-// checkAddresses allows a From other than the sender, because raft forwards some messages unchanged.
+// checkAddresses returns an error if m is from a removed member or is not addressed to this member. It allows m.From
+// to differ from sender, because raft forwards some messages unchanged.
 func (t *Transport) checkAddresses(sender proto.MemberID, m *raftpb.Message) error {
 	switch {
 	case t.isRemoved(sender) || t.isRemoved(proto.MemberID(m.GetFrom())):

@@ -105,13 +105,15 @@ func (p *peer) attach(kind codec.Kind, conn net.Conn) {
 	if previous := p.writers[kind].Swap(w); previous != nil {
 		previous.conn.Close()
 	}
-	// The requests that still run may hang since the peer was unreachable, or be about to deliver a proposal.
+	// Cancel the running pipeline requests, which may have hung since the peer was unreachable. But wait for
+	// flushTimeout first, because one of them may be about to deliver a proposal.
 	time.AfterFunc(p.t.flushTimeout, p.nextEpoch(kind).cancel)
 	p.logStreamOpened("stream-writer-type", kind)
 	// The peer sends nothing more. Reading detects a closed connection before a proposal is written to it.
 	_, err = conn.Read(make([]byte, 1))
 	if errors.Is(err, io.EOF) {
-		// The peer may still be reading, as when a CA is rotated. Half of a proposal would be lost.
+		// The peer may still be reading, for example when a CA is rotated. Let a running write finish, because a
+		// half-written proposal would be lost.
 		w.writing.Lock()
 		defer w.writing.Unlock()
 	}
@@ -131,7 +133,8 @@ func (p *peer) logStreamOpened(field string, kind codec.Kind) {
 		Msg("established TCP streaming connection with remote peer")
 }
 
-// logStreamLost does not warn of a stream that the peer has closed. If it stays away, its status warns once.
+// logStreamLost logs the end of a stream. If the peer closed the stream, the line is only informational. If the peer
+// then stays unreachable, status.update logs one warning.
 func (p *peer) logStreamLost(field string, kind codec.Kind, cause error) {
 	level := zerolog.WarnLevel
 	if closedByPeer(cause) {

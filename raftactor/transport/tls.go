@@ -11,8 +11,8 @@ import (
 	"troupe/proto/rawsocket"
 )
 
-// Handshaker runs the server's TLS handshake and certificate checks. It bounds them in number and time, and closes c
-// on error.
+// Handshaker runs the server's TLS handshake and certificate checks. It limits the number and the duration of
+// handshakes, and closes c on error.
 type Handshaker interface {
 	Handshake(ctx context.Context, c net.Conn, alpn func([]string) []string) (*tls.Conn, error)
 }
@@ -42,7 +42,7 @@ func (l tlsListener) Accept() (net.Conn, error) {
 	return &tlsConn{socket, sync.OnceValues(func() (*tls.Conn, error) { return l.handshake(socket) })}, nil
 }
 
-// connectTLS runs the client's handshake on socket, or closes it.
+// connectTLS runs the client's TLS handshake on socket. It closes socket on error.
 func connectTLS(ctx context.Context, connector Connector, socket net.Conn, address string) (net.Conn, error) {
 	host, _, err := net.SplitHostPort(address)
 	if connector == nil {
@@ -75,8 +75,9 @@ func (c *tlsConn) Read(p []byte) (int, error) {
 	return session.Read(p)
 }
 
-// Write counts only the bytes in complete records. The peer cannot decrypt a partial record, and crypto/tls never
-// finishes one after an error, so bytes beyond the count are as undelivered as they are without TLS.
+// Write returns the number of bytes that were written in complete TLS records. The peer cannot decrypt a partial
+// record, and crypto/tls never finishes a record after an error. So, as without TLS, the bytes beyond the count are
+// certain not to be delivered.
 func (c *tlsConn) Write(p []byte) (int, error) {
 	session, err := c.session()
 	if err != nil {

@@ -18,7 +18,7 @@ func baseURLs(texts []string) (bases []string) {
 	return bases
 }
 
-// rotation holds a peer's URLs, of which one is in use until it fails.
+// rotation holds a peer's URLs. One URL is used until a request to it fails, and then the next.
 type rotation struct {
 	mu    sync.Mutex
 	urls  []string
@@ -51,7 +51,7 @@ func (r *rotation) current() string {
 	return r.urls[r.index]
 }
 
-// failed moves on from base, unless another request has done so already.
+// failed selects the URL after base, unless another failed request has already moved on from base.
 func (r *rotation) failed(base string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
