@@ -15,7 +15,8 @@ const (
 	MessageBytesMax = 512 << 20
 	// SnapshotHeadBytesMax is etcd's limit for the MsgSnap in front of a database.
 	SnapshotHeadBytesMax = 64 << 20
-	// entriesMax bounds the entries of a message: an empty one takes 2 bytes on the wire and over 100 in memory.
+	// entriesMax bounds the number of entries in a message. The size limit is not enough, because an empty entry takes 2
+	// bytes on the wire but over 100 bytes in memory.
 	entriesMax  = 1 << 20
 	bufferBytes = 128 << 10
 )
@@ -35,7 +36,7 @@ type Decoder struct {
 	size     uint64 // protobuf bytes of the current frame
 }
 
-// NewDecoder returns a decoder for a stream that member from writes to member to.
+// NewDecoder returns a decoder for a stream. from and to are the member IDs of the stream's writer and reader.
 func NewDecoder(r io.Reader, kind Kind, from, to uint64) *Decoder {
 	return &Decoder{in: bufio.NewReaderSize(r, bufferBytes), kind: kind, from: from, to: to, limit: MessageBytesMax}
 }
@@ -129,7 +130,8 @@ func (d *Decoder) entries() (*raftpb.Message, error) {
 	return m, nil
 }
 
-// newEntry has room for the two numbers that every entry has, so that decoding does not allocate them.
+// newEntry allocates an entry together with its Term and Index, which every entry has, so that decoding need not
+// allocate them separately.
 func newEntry() *raftpb.Entry {
 	all := new(struct {
 		entry       raftpb.Entry

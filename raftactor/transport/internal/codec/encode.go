@@ -49,7 +49,7 @@ const (
 	integerBytes = 8
 )
 
-// position is what both ends of a msgapp stream remember of the previous append.
+// position is the term and last index of the previous append. Both ends of a msgapp stream remember it.
 type position struct{ term, index uint64 }
 
 func positionAfter(m *raftpb.Message) position {

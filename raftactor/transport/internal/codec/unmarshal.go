@@ -14,8 +14,9 @@ const (
 	fieldResponses = 14
 )
 
-// Unmarshal decodes one message with a bounded number of entries, and discards unknown fields. Responses could hide
-// further entries, and raft uses them only within a member, so a message with any is malformed.
+// Unmarshal decodes one message with at most entriesMax entries, and discards unknown fields. A message that has the
+// Responses field is malformed: the nested messages could hide further entries, and raft uses the field only within a
+// member.
 func Unmarshal(data []byte) (*raftpb.Message, error) {
 	entries := 0
 	for rest := data; len(rest) > 0; {
@@ -35,7 +36,7 @@ func Unmarshal(data []byte) (*raftpb.Message, error) {
 	return m, unmarshal(data, m)
 }
 
-// unmarshal fills a new message.
+// unmarshal decodes data into a newly allocated message. It does not reset the message first.
 func unmarshal(data []byte, into pb.Message) error {
 	if err := (pb.UnmarshalOptions{DiscardUnknown: true, Merge: true}).Unmarshal(data, into); err != nil {
 		return fmt.Errorf("%w: %w", ErrMalformed, err)
