@@ -6,11 +6,12 @@ import (
 	"time"
 )
 
-// Dial calls dial, and again after each interval for as long as the first call runs. It returns the earliest
-// connection, or the first call's error.
+// Dial calls dial, and calls it again in parallel after each interval for as long as the first call is running. It
+// returns the first connection that succeeds, or the first call's error.
 //
-// A proxy that has discarded part of a TLS handshake leaves it hanging until its timeout, even if the path works again
-// a moment later. A shorter timeout would fail on a slow link, so the old attempt goes on beside the new ones.
+// If a proxy has discarded part of a TLS handshake, the handshake hangs until its timeout, even if the path works
+// again a moment later. A shorter timeout would fail on a slow link, so the first attempt continues alongside the new
+// attempts.
 func Dial(ctx context.Context, interval time.Duration, dial func(context.Context) (net.Conn, error)) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -26,7 +27,7 @@ func Dial(ctx context.Context, interval time.Duration, dial func(context.Context
 		select {
 		case connected <- conn:
 		case <-ctx.Done():
-			_ = conn.Close() // nobody has used it
+			_ = conn.Close() // another attempt has won, so this connection is unused
 		}
 	}
 	for first := true; ; first = false {

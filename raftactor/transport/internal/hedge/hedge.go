@@ -1,9 +1,10 @@
 // Package hedge keeps a dead connection in the pool from delaying a request. A firewall or NAT that has forgotten a
 // connection drops its packets, and TCP reports that only after minutes.
 //
-// A repeatable request whose response is late on a reused connection is also sent on a new one, and the first response
-// counts. The first attempt goes on meanwhile, so a wrong guess costs a connection but no time. On a lossy link the new
-// connection can hang too, so further ones follow, each after twice the previous wait.
+// If a request may be repeated and its response is late on a reused connection, the request is also sent on a new
+// connection, and the first response wins. The first attempt continues meanwhile, so a wrong guess costs a connection
+// but no time. On a lossy link the new connection can hang too, so further attempts follow, each after twice the
+// previous wait.
 package hedge
 
 import (
@@ -17,18 +18,21 @@ import (
 )
 
 const (
-	// margin is added to twice the host's usual response time. It covers one TCP retransmission, and the factor covers a
-	// leader that has to ask its quorum first.
+	// margin is added to twice the host's usual response time, and the sum is the time after which a response is late.
+	// The margin covers one TCP retransmission, and the factor of two covers a leader that has to contact its quorum
+	// first.
 	margin = 250 * time.Millisecond
-	// samplesKept is the number of responses of which the fastest counts as usual.
+	// samplesKept is how many response times are kept for each host. The fastest of them counts as the host's usual
+	// response time.
 	samplesKept = 4
 	// hostsMax bounds the hosts whose response times are kept.
 	hostsMax = 256
-	// headerRepeatable is net/http's mark for a request that may be sent twice. Without a value it is not sent.
+	// headerRepeatable is the header by which net/http recognizes a request that may be sent twice. With a nil value,
+	// the header itself is not sent.
 	headerRepeatable = "Idempotency-Key"
 )
 
-// Allow marks a request as safe to send twice. If it has a body, it needs GetBody.
+// Allow marks a request as safe to send twice. A request with a body must have GetBody set.
 func Allow(req *http.Request) { req.Header[headerRepeatable] = nil }
 
 // Sender is an http.Transport, or works like one.
@@ -45,8 +49,9 @@ type Transport struct {
 	samples map[string][]time.Duration
 }
 
-// New returns a Transport. fresh must open a connection for each request. It carries further attempts, and requests
-// with Close set, which is the way to avoid a dead connection for one that must not be sent twice.
+// New returns a Transport that sends a request's first attempt through pool, and further attempts through fresh.
+// fresh must open a new connection for each request. A request with Close set goes straight to fresh, which is how a
+// request that must not be sent twice avoids a dead connection.
 func New(pool, fresh Sender) *Transport {
 	return &Transport{pool: pool, fresh: fresh, samples: map[string][]time.Duration{}}
 }
@@ -76,7 +81,7 @@ func (t *Transport) CloseIdleConnections() {
 	t.fresh.CloseIdleConnections()
 }
 
-// resendAfter is for how long a response may take on a reused connection before the request is sent again.
+// resendAfter returns how long a response may take on a reused connection before the request is sent again.
 func (t *Transport) resendAfter(host string) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -99,10 +104,11 @@ func (t *Transport) observe(host string, took time.Duration) {
 	t.samples[host] = append(samples, took)
 }
 
-// race is the attempts of one request.
+// race coordinates the parallel attempts of one request.
 type race struct {
 	t *Transport
-	// connected tells of each connection that the first attempt gets, and whether it is reused.
+	// connected receives a value each time the first attempt gets a connection. The value is true for a reused
+	// connection.
 	connected chan bool
 	ended     chan outcome
 	// decided is closed when run has returned.
@@ -171,7 +177,7 @@ func (r *race) attempt(req *http.Request, first bool) {
 	case r.ended <- outcome{first, response, err}:
 	case <-r.decided:
 		if err == nil {
-			_ = response.Body.Close() // nobody reads it
+			_ = response.Body.Close() // another attempt has won
 		}
 	}
 }
