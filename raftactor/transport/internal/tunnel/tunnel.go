@@ -1,5 +1,5 @@
-// Package tunnel connects to an address through an HTTP, HTTPS or SOCKS5 proxy. net/http can do that too, but it then
-// runs the TLS handshake with the peer itself, without the member's certificate checks.
+// Package tunnel connects to an address through an HTTP, HTTPS or SOCKS5 proxy. net/http can do that too, but
+// net/http then runs the TLS handshake with the peer itself, without the member's certificate checks.
 package tunnel
 
 import (
@@ -21,10 +21,11 @@ const replyBytesMax = 32 << 10
 
 var defaultPorts = map[string]string{"http": "80", "https": "443"}
 
-// Secure runs the client's TLS handshake with the server at address, or closes c.
+// Secure runs the client's TLS handshake with the server at address. It closes c on error.
 type Secure func(ctx context.Context, c net.Conn, address string) (net.Conn, error)
 
-// Open returns a connection to address. The proxy resolves its name. secure is used for an https proxy.
+// Open returns a connection to address through the proxy via. The proxy resolves the host name in address. secure is
+// used to connect to an https proxy.
 func Open(ctx context.Context, dialer *net.Dialer, secure Secure, via *url.URL, address string) (net.Conn, error) {
 	port, isHTTP := defaultPorts[via.Scheme]
 	if !isHTTP {
@@ -61,7 +62,8 @@ func openSOCKS(ctx context.Context, dialer *net.Dialer, via *url.URL, address st
 	return withContext.DialContext(ctx, "tcp", address)
 }
 
-// connect asks an HTTP proxy for a tunnel. Buffering the reply loses nothing: a TLS server does not speak first.
+// connect asks an HTTP proxy for a tunnel. Reading the reply through a buffer loses no data of the tunnel, because a
+// TLS server sends nothing before the client does.
 func connect(conn net.Conn, user *url.Userinfo, address string) error {
 	request := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: address}, Host: address,
 		Header: http.Header{}}
