@@ -20,8 +20,9 @@ import (
 	"troupe/raftactor/transport/internal/hedge"
 )
 
-// Client calls the API of other members. Each method makes one attempt, limited only by its context. With the client of
-// transport.NewHTTPClient, a dead connection in the pool does not hold it up. A Client is safe for concurrent use.
+// Client calls the peer API of other members. Each method makes one attempt, limited only by its context. If the HTTP
+// client comes from transport.NewHTTPClient, a dead connection in the pool does not delay a call. A Client is safe
+// for concurrent use.
 type Client struct{ http *http.Client }
 
 // NewClient returns a Client that sends its requests through c.
@@ -63,7 +64,8 @@ func (c *Client) DowngradeEnabled(ctx context.Context, peerURL string) (bool, er
 	return enabled, err
 }
 
-// refusals are the leader's final answers to a promotion. They are recognized by their text.
+// refusals are the errors with which the leader rejects a promotion for good, so that a retry is pointless. They are
+// recognized by their text in the response.
 var refusals = []error{raftactor.ErrLearnerReadOnly, raftactor.ErrMemberNotFound, raftactor.ErrMemberNotLearner,
 	raftactor.ErrLearnerNotReady, raftactor.ErrNotEnoughStarted}
 
@@ -91,7 +93,7 @@ func (c *Client) Promote(ctx context.Context, peerURL string, id proto.MemberID)
 	return members, nil
 }
 
-// HashKV returns a peer's hash at a revision. A member of another cluster answers with an error.
+// HashKV returns a peer's hash at a revision. It fails if the peer belongs to another cluster.
 func (c *Client) HashKV(ctx context.Context, peerURL string, cluster proto.ClusterID, revision proto.Revision) (
 	Hash, error) {
 	var r pb.HashKVResponse
@@ -103,12 +105,13 @@ func (c *Client) HashKV(ctx context.Context, peerURL string, cluster proto.Clust
 	if r.Header == nil {
 		return Hash{}, fmt.Errorf("%s%s: the response has no header", peerURL, pathHashKV)
 	}
-	hashed := cmp.Or(r.HashRevision, int64(revision), r.Header.Revision) // etcd 3.5 does not say
+	hashed := cmp.Or(r.HashRevision, int64(revision), r.Header.Revision) // etcd 3.5 does not set HashRevision
 	return Hash{Sum: r.Hash, Revision: proto.Revision(hashed), Compacted: proto.Revision(r.CompactRevision),
 		Current: proto.Revision(r.Header.Revision)}, nil
 }
 
-// decodeMembers decodes one member at a time, so that a long list of empty objects fails before it is allocated.
+// decodeMembers decodes a JSON list of members. It checks one member at a time, so that a long list of empty objects
+// fails before it is allocated.
 func decodeMembers(body []byte, members *[]proto.Member) error {
 	d := json.NewDecoder(bytes.NewReader(body))
 	switch first, err := d.Token(); {
@@ -139,10 +142,10 @@ type call struct {
 	token        string          // sent unless empty
 	contentType  string
 	body         []byte
-	limit        int64 // of the response body; 0 means responseBytesMax
+	limit        int64 // maximum size of the response body; 0 means responseBytesMax
 	decode       func(body []byte) error
-	// once is for a proposal, or work that is too expensive to do twice. It takes a new connection. Any other request is
-	// sent again if its response is late on a reused one.
+	// once marks a request that must not be sent twice, because it makes a proposal or is expensive. Such a request uses
+	// a new connection. Any other request is sent again if its response is late on a reused connection.
 	once bool
 }
 

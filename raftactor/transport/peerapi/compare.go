@@ -10,29 +10,31 @@ import (
 	"troupe/proto"
 )
 
-// pathCompare is troupe's own route. etcd and troupe before 0.12.0 answer it with 404.
+// pathCompare exists only in troupe. etcd and troupe before 0.12.0 respond to it with 404.
 const pathCompare = "/troupe/compare"
 
 // ErrCannotCompare means that the peer's program has no way to compare its data.
 var ErrCannotCompare = errors.New("the peer does not compare data")
 
-// Comparer is who takes part in a comparison.
+// Comparer identifies one of the two members in a comparison of their data.
 type Comparer struct {
 	ID proto.MemberID `json:"id"`
-	// Run is a random text for each start of the member. What was found out about one run says nothing about the next.
+	// Run is a random string that is new at each start of the member. The result of a comparison with one run does not
+	// apply to the next run.
 	Run string `json:"run"`
-	// Contradicts is the run of the other side, once this side has proved that their data differs.
+	// Contradicts is set to the other member's Run once this member has proved that their data differs.
 	Contradicts string `json:"contradicts,omitempty"`
 }
 
 // DataQuestion asks a peer to describe its data.
 type DataQuestion struct {
 	Comparer
-	// After is an index that the peer applies before it answers.
+	// After is an index that the peer must have applied before it responds.
 	After proto.Index `json:"after"`
-	// Revision is the asker's. The peer describes the lower of that and its own, unless that is Compared.
+	// Revision is the current revision of the requesting member. The peer describes its data at the lower of this
+	// revision and its own. It leaves that description out if the lower revision equals Compared.
 	Revision proto.Revision `json:"revision"`
-	// Compared is a revision at which both are known to agree, or 0.
+	// Compared is a revision at which the two members are already known to agree, or 0.
 	Compared proto.Revision `json:"compared"`
 	// Users asks for DataResponse.Users.
 	Users bool `json:"users,omitempty"`
@@ -45,23 +47,25 @@ type UserSpan struct {
 	Last   proto.Index `json:"last"`
 }
 
-// DataResponse describes a member's data. Revision is 0 if the member cannot read that.
+// DataResponse describes a member's data. Revision is 0 if the member cannot read its revision.
 type DataResponse struct {
 	Comparer
 	Applied  proto.Index    `json:"applied"`
 	Revision proto.Revision `json:"revision"`
-	// AskerStarted says whether the asker has ever told its client URLs. It is nil if the asker is not listed.
+	// AskerStarted reports whether the responder's member list has client URLs for the requesting member, which shows
+	// that this member has started before. It is nil if the requesting member is not in the list.
 	AskerStarted *bool `json:"askerStarted,omitempty"`
-	// Digest is that of the described revision. If that is compacted, Record is the newest put up to there that has lasted
-	// through RecordKept. Both may be nil.
+	// Digest is the digest of the keys at the described revision. If that revision is compacted, Record is set instead.
+	// It identifies the newest put up to that revision whose key was still unchanged at the revision RecordKept. Digest
+	// and Record may both be nil.
 	Digest     *uint32          `json:"digest,omitempty"`
 	Record     *proto.RecordSum `json:"record,omitempty"`
 	RecordKept proto.Revision   `json:"recordKept,omitempty"`
-	// Users is nil unless they were asked for. troupe 0.12.0 never tells them.
+	// Users is nil unless DataQuestion.Users was set. troupe 0.12.0 never sets it.
 	Users *UserSpan `json:"users,omitempty"`
 }
 
-// Compare asks the given member about its data. It fails if another one answers at that URL.
+// Compare asks the member id to describe its data. It fails if another member responds at that URL.
 func (c *Client) Compare(ctx context.Context, peerURL string, cluster proto.ClusterID, id proto.MemberID,
 	q DataQuestion) (DataResponse, error) {
 	body, err := json.Marshal(q)

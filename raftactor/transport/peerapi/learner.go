@@ -10,7 +10,7 @@ import (
 	"troupe/proto"
 )
 
-// pathLearner is troupe's own route. etcd never calls it and answers it with 404.
+// pathLearner exists only in troupe. etcd never calls it, and responds to it with 404.
 const pathLearner = "/troupe/learner"
 
 type learnerResponse struct {
@@ -20,8 +20,8 @@ type learnerResponse struct {
 	Quota int64             `json:"quotaBytes,omitempty"`
 }
 
-// LearnerPolicy returns the policy of the given member, or an error if another member answers at that URL. A peer
-// without the route has the manual role.
+// LearnerPolicy returns the policy of the member id, or an error if another member responds at that URL. For a peer
+// that lacks the route, such as etcd, it returns the role proto.LearnerManual.
 func (c *Client) LearnerPolicy(ctx context.Context, peerURL string, cluster proto.ClusterID, id proto.MemberID) (
 	proto.LearnerPolicy, error) {
 	var r learnerResponse

@@ -19,16 +19,17 @@ const pathRenewMany = "/troupe/leases"
 // RenewManyMax is the number of leases that one RenewMany may name.
 const RenewManyMax = 1024
 
-// What RenewMany returns in place of a time to live.
+// The values that RenewMany returns in place of a time to live.
 const (
-	// RenewalFailed says that another attempt may succeed.
+	// RenewalFailed means that the renewal failed, and that another attempt may succeed.
 	RenewalFailed = -1
-	// RenewalSlow says that the renewal took much longer than the others, and should be sent alone. That of an expired
-	// lease waits for its revocation.
+	// RenewalSlow means that the renewal took much longer than the others in its batch, and should be sent again alone.
+	// For example, the renewal of an expired lease waits until the lease is revoked.
 	RenewalSlow = -2
 )
 
-// stragglerWaitMin is how long a batch waits at least after its first renewal. It covers a second confirmation round.
+// stragglerWaitMin is the least time that a batch waits for its other renewals after the first has succeeded. It is
+// long enough for a second round in which the leader confirms its leadership.
 const stragglerWaitMin = 250 * time.Millisecond
 
 // RenewMany is Renew for several leases in one request. A time to live may be RenewalFailed or RenewalSlow. The
@@ -48,7 +49,7 @@ func (c *Client) RenewMany(ctx context.Context, peerURL string, ids []proto.Leas
 	return ttls, err
 }
 
-// renewMany renews the leases at the same time, so that they share the leader's confirmation.
+// renewMany renews the leases concurrently, so that they share one round in which the leader confirms its leadership.
 func (h leaseHandler) renewMany(w http.ResponseWriter, r *http.Request) {
 	var ids []proto.LeaseID
 	if !readRequest(w, r, func(body []byte) (err error) {
@@ -60,7 +61,7 @@ func (h leaseHandler) renewMany(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	began, ttls := time.Now(), make([]int64, len(ids))
-	// The leases are those of many clients, and none must wait long for another's.
+	// The leases belong to many clients, and no client should wait long for the renewal of another client's lease.
 	limitWait := sync.OnceFunc(func() { time.AfterFunc(max(stragglerWaitMin, time.Since(began)), cancel) })
 	var renewals sync.WaitGroup
 	for i, id := range ids {

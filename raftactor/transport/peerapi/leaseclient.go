@@ -26,10 +26,10 @@ func (c *Client) Renew(ctx context.Context, peerURL string, id proto.LeaseID) (i
 	return r.TTL, nil
 }
 
-// TimeToLive looks a lease up on the leader, with its keys if asked.
+// TimeToLive looks a lease up on the leader. If keys is true, the result includes the lease's keys.
 func (c *Client) TimeToLive(ctx context.Context, peerURL string, id proto.LeaseID, keys bool) (Lease, error) {
 	if id == 0 {
-		// No lease has this ID, and etcd's handler panics on the empty request that it would encode to.
+		// No lease has ID 0. The request would be encoded as an empty message, on which etcd's handler panics.
 		return Lease{}, nil
 	}
 	inner, err := protobuf.Marshal(&pb.LeaseTimeToLiveRequest{ID: int64(id), Keys: keys})
@@ -73,8 +73,8 @@ func decodeLease(body []byte, id proto.LeaseID, r leaseResponse) error {
 	return nil
 }
 
-// unlessNotFound returns nil if the leader said that the lease does not exist. Any other 404, from a proxy for example,
-// stays an error: it must not make a client give up a live lease.
+// unlessNotFound returns nil if err is the leader's response that the lease does not exist, and otherwise err. Any
+// other 404, from a proxy for example, stays an error, because it must not make a client give up a live lease.
 func unlessNotFound(err error) error {
 	var status *statusError
 	if errors.As(err, &status) && status.code == http.StatusNotFound && status.text == textLeaseNotFound {

@@ -13,11 +13,11 @@ import (
 	"troupe/proto"
 )
 
-// Leases answers lease calls while the local member leads, and returns an error otherwise.
+// Leases serves lease calls while the local member is the leader. Its methods return an error otherwise.
 type Leases interface {
 	// Renew returns the granted time to live in seconds, or 0 if the lease does not exist.
 	Renew(ctx context.Context, id proto.LeaseID) (int64, error)
-	// TimeToLive looks a lease up, with its keys if asked.
+	// TimeToLive looks a lease up. If keys is true, the result includes the lease's keys.
 	TimeToLive(ctx context.Context, id proto.LeaseID, keys bool) (Lease, error)
 }
 
@@ -55,7 +55,8 @@ func (h leaseHandler) timeToLive(w http.ResponseWriter, r *http.Request) {
 			http.Error(w, "too many requests for the keys of leases", http.StatusServiceUnavailable)
 			return
 		}
-		// A stalled caller must not keep the slot. Only writers without a connection lack deadlines.
+		// A stalled caller must not keep its slot in keyLists. Setting the deadline fails only for a ResponseWriter without
+		// a connection.
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(keyListTimeout))
 	}
 	switch lease, err := h.leases.TimeToLive(r.Context(), proto.LeaseID(request.ID), request.Keys); {

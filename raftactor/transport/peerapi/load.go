@@ -10,7 +10,8 @@ import (
 	"troupe/proto/loadreport"
 )
 
-// pathLoad is troupe's own route. It has the IDs, so that another member at the same URL does not answer.
+// pathLoad returns the path of a route that exists only in troupe. The path contains the IDs, so that another member
+// at the same URL responds with 404.
 func pathLoad(cluster proto.ClusterID, id proto.MemberID) string {
 	return "/troupe/load/" + cluster.String() + "/" + id.String()
 }
@@ -24,7 +25,7 @@ func WithLoad(next http.Handler, cluster proto.ClusterID, id proto.MemberID, loa
 	return mux
 }
 
-// Load returns who loads the given member.
+// Load returns the recent load of the member id, by client, connection and key prefix.
 func (c *Client) Load(ctx context.Context, peerURL string, cluster proto.ClusterID, id proto.MemberID) (
 	report loadreport.Report, err error) {
 	_, err = c.do(ctx, peerURL, call{method: http.MethodGet, path: pathLoad(cluster, id), limit: metricsBytesMax,

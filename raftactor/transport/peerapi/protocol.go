@@ -37,7 +37,7 @@ const (
 	errorBytesMax = 1 << 10
 	// keyListsMax bounds the time-to-live responses with keys that the handler builds and sends at a time.
 	keyListsMax = 4
-	// keyListTimeout is how long a caller has to read one.
+	// keyListTimeout is how long a caller may take to read a time-to-live response with keys.
 	keyListTimeout = 30 * time.Second
 )
 
@@ -60,11 +60,11 @@ type Hash struct {
 	Revision proto.Revision
 	// Compacted is the compaction revision at which the hashed history starts.
 	Compacted proto.Revision
-	// Current is the member's revision when it answered.
+	// Current is the member's revision at the time of the response.
 	Current proto.Revision
 }
 
-// Lease is the leader's view of a lease. The zero value means that it does not exist.
+// Lease is the leader's view of a lease. The zero value means that the lease does not exist.
 type Lease struct {
 	Found bool
 	// Remaining and Granted are in seconds.

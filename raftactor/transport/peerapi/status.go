@@ -10,14 +10,14 @@ import (
 	"troupe/proto/backuphealth"
 )
 
-// pathStatus is troupe's own route. etcd never calls it and answers it with 404.
+// pathStatus exists only in troupe. etcd never calls it, and responds to it with 404.
 const pathStatus = "/troupe/status"
 
 // Status is what a member reports about itself. Zero values mean unknown.
 type Status struct {
 	ID       proto.MemberID `json:"id"`
 	Versions Versions       `json:"versions"`
-	// Leads and Follows are both false if the member knows no leader.
+	// Leads and Follows are both false if the member has no leader.
 	Leads       bool              `json:"leads"`
 	Follows     bool              `json:"follows"`
 	LearnerRole proto.LearnerRole `json:"learnerRole"`
@@ -26,23 +26,25 @@ type Status struct {
 	Applied     proto.Index       `json:"applied"`
 	DBSize      int64             `json:"dbSize"`
 	DBSizeInUse int64             `json:"dbSizeInUse"`
-	// Quota is negative if there is none.
+	// Quota is negative if the database has no quota.
 	Quota int64 `json:"quota"`
-	// DiskFull says that the member refuses writes because the disk of its WAL or database is full.
+	// DiskFull means that the member rejects writes because the disk of its WAL or database is full.
 	DiskFull bool `json:"diskFull,omitempty"`
-	// DiskStalled says that the disk of its WAL has not answered for the request timeout.
+	// DiskStalled means that the disk of the member's WAL has completed no write for the request timeout.
 	DiskStalled bool `json:"diskStalled,omitempty"`
-	// Confirmed says that it has a leader, whom a majority has confirmed within the last few seconds.
+	// Confirmed means that the member has a leader, and that a majority has confirmed this leader within the last few
+	// seconds.
 	Confirmed bool `json:"confirmed,omitempty"`
-	// Behind says that the member cannot keep up with the cluster, and sends its clients away.
+	// Behind means that the member cannot keep up with the cluster, and sends its clients to other members.
 	Behind bool `json:"behind,omitempty"`
-	// Damaged says that the member cannot use its database. It only votes, and exits once the others can do without it.
+	// Damaged means that the member cannot use its database. The member only votes, and exits once the other members can
+	// do without it.
 	Damaged bool `json:"damaged,omitempty"`
-	// Stopping says that the member is about to exit.
+	// Stopping means that the member is about to exit.
 	Stopping bool `json:"stopping,omitempty"`
-	// Links says for each peer whether the raft transport is connected to it.
+	// Links records for each peer whether the member's raft transport is connected to that peer.
 	Links map[proto.MemberID]bool `json:"links"`
-	// Unresolved lists the peers for whose host names the member finds no address.
+	// Unresolved lists the peers whose host names the member cannot resolve.
 	Unresolved []proto.MemberID `json:"unresolved,omitempty"`
 	// LeaderPriority is --leader-priority, and nil for a member that has no such flag.
 	LeaderPriority *int `json:"leaderPriority,omitempty"`
@@ -58,8 +60,9 @@ type Reporter interface {
 	Status() Status
 }
 
-// Status returns the status of the given member, or an error if another one answers at that URL. A peer without the
-// route, such as etcd, reveals only its cluster and versions: the result then has no ID. See StatusFromMetrics.
+// Status returns the status of the member id, or an error if another member responds at that URL. From a peer that
+// lacks the route, such as etcd, only the cluster ID can be checked and the versions read. The result's ID is then 0.
+// See StatusFromMetrics.
 func (c *Client) Status(ctx context.Context, peerURL string, cluster proto.ClusterID, id proto.MemberID) (
 	Status, error) {
 	var s Status
@@ -77,7 +80,8 @@ func (c *Client) Status(ctx context.Context, peerURL string, cluster proto.Clust
 	return s, nil
 }
 
-// versionInCluster asks for the member list first, because the response to /version has no cluster ID.
+// versionInCluster returns the peer's versions, after checking that the peer belongs to cluster. It requests the
+// member list for that check, because the response to /version has no cluster ID.
 func (c *Client) versionInCluster(ctx context.Context, peerURL string, cluster proto.ClusterID) (Versions, error) {
 	header, err := c.do(ctx, peerURL, call{method: http.MethodGet, path: pathMembers, limit: metricsBytesMax,
 		decode: func([]byte) error { return nil }})

@@ -11,11 +11,11 @@ import (
 	"troupe/proto"
 )
 
-// metricsBytesMax bounds a member's metrics. etcd's are about 200 KiB.
+// metricsBytesMax bounds the size of a member's metrics page. etcd's page has about 200 KiB.
 const metricsBytesMax = 2 << 20
 
-// StatusFromMetrics reads a member's status from the metrics at its client URL, which lack the term and the learner
-// role. It leaves the versions empty too, and fails if the metrics are another member's.
+// StatusFromMetrics reads a member's status from the metrics at its client URL. The term, the learner role and the
+// versions stay empty. It fails if the metrics belong to another member.
 func (c *Client) StatusFromMetrics(ctx context.Context, clientURL string, id proto.MemberID) (Status, error) {
 	var s Status
 	if _, err := c.do(ctx, clientURL, call{method: http.MethodGet, path: "/metrics", limit: metricsBytesMax,

@@ -10,10 +10,11 @@ import (
 	"troupe/proto"
 )
 
-// timesBytesMax is ten times the size of a day's notes.
+// timesBytesMax bounds the response of Client.Times. It is ten times the size of one day's revision notes.
 const timesBytesMax = 1 << 20
 
-// pathTimes is troupe's own route. It has a Comparer's Run, so that another process at the same URL does not answer.
+// pathTimes returns the path of a route that exists only in troupe. The path contains the member's Comparer.Run, so
+// that another process at the same URL responds with 404.
 func pathTimes(run string) string { return "/troupe/times/" + url.PathEscape(run) }
 
 // WithTimes adds the route that Client.Times calls.
@@ -28,7 +29,8 @@ func WithTimes(next http.Handler, cluster proto.ClusterID, run string, notes fun
 	return mux
 }
 
-// Times returns when the given run of a member saw which revision. Any other process has no notes to give.
+// Times returns a member's notes of how old its revisions are. run is the member's Comparer.Run. If another process
+// runs at that URL, Times returns no notes and no error.
 func (c *Client) Times(ctx context.Context, peerURL, run string) ([]*proto.RevisionNote, error) {
 	var r proto.RevisionTimesResponse
 	_, err := c.do(ctx, peerURL, call{method: http.MethodGet, path: pathTimes(run), limit: timesBytesMax,

@@ -4,7 +4,8 @@ import "context"
 
 type tokenKey struct{}
 
-// WithToken returns a context with which Client.Promote sends the auth token of the client that asked for it.
+// WithToken returns a context that carries the auth token of the client that requested a promotion. Client.Promote
+// sends that token to the leader.
 func WithToken(ctx context.Context, token string) context.Context {
 	return context.WithValue(ctx, tokenKey{}, token)
 }
