@@ -9,8 +9,8 @@ import (
 	"troupe/storeactor/internal/mvcc"
 )
 
-// ApplyBytes estimates the memory that every member needs to apply a request, beyond what its size tells. It walks over
-// the keys of the deleted ranges in the caller's goroutine. Errors: as of Range.
+// ApplyBytes estimates the memory that every member needs to apply a request, in addition to the request's own size.
+// It walks the keys of the deleted ranges on the caller's goroutine. It returns the same errors as Range.
 func (c *Client) ApplyBytes(ctx context.Context, r *pb.InternalRaftRequest) (bytes int64, err error) {
 	cost, costly := mvcc.ApplyCostOf(r)
 	if !costly {
@@ -23,8 +23,8 @@ func (c *Client) ApplyBytes(ctx context.Context, r *pb.InternalRaftRequest) (byt
 	return bytes, err
 }
 
-// LoadedBytes estimates the memory for the stored values that a write returns or keeps, or returns 0 if that is little.
-// Errors: as of Range.
+// LoadedBytes estimates the memory for the stored values that a write must load, to return them or to keep them. It
+// returns 0 if that is less than mvcc.LargeValueBytes. It returns the same errors as Range.
 func (c *Client) LoadedBytes(ctx context.Context, r *pb.InternalRaftRequest) (bytes int64, err error) {
 	if !mvcc.LoadsValues(r) {
 		return 0, nil
@@ -39,6 +39,6 @@ func (c *Client) LoadedBytes(ctx context.Context, r *pb.InternalRaftRequest) (by
 	return bytes, err
 }
 
-// DeletionReserve estimates the memory that a member must keep free, so that any lease can end and all keys can be
-// deleted in parts. It does not wait.
+// DeletionReserve estimates the memory that a member must keep free, so that any lease can be revoked and all keys
+// can be deleted in several requests. It does not block.
 func (c *Client) DeletionReserve() int64 { return mvcc.DeletionReserve(c.State()) }

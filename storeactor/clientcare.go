@@ -14,9 +14,9 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// SpawnCaretaker starts the actor that does what a store needs from time to time without being asked: compactions by
-// age or number of revisions, defragmentations, the warning before the quota is reached, and the end of the alarm. It
-// reads the published state and asks through the log like everybody else.
+// SpawnCaretaker starts the caretaker, the actor for the store's automatic maintenance. The caretaker compacts by age
+// or by number of revisions, defragments, warns before the quota is reached, and disarms the NOSPACE alarm. It reads
+// the published state, and proposes its changes through the raft log, as a client does.
 func (c *Client) SpawnCaretaker(sys *actors.System, cfg CareConfig) (*Caretaker, error) {
 	return caretaker.Spawn(sys, cfg, caretaker.CaredStore{
 		State: c.State, Defragment: c.defragmentTo, DiskFree: dbfile.DiskOf(c.file).DiskFree, Raises: &c.raises,
@@ -24,7 +24,8 @@ func (c *Client) SpawnCaretaker(sys *actors.System, cfg CareConfig) (*Caretaker,
 	})
 }
 
-// revisionChecksum is caretaker.CaredStore.Checksum. A deletion may be found only once it is in the database.
+// revisionChecksum implements caretaker.CaredStore.Checksum: it returns the checksum of a revision's first record. If
+// that record is a deletion, it may not be found until it has been committed to the database.
 func (c *Client) revisionChecksum(revision proto.Revision) (checksum uint32, found bool) {
 	v := c.View()
 	defer v.Release()
@@ -43,7 +44,7 @@ func (c *Client) revisionChecksum(revision proto.Revision) (checksum uint32, fou
 	return crc32.ChecksumIEEE(record), found
 }
 
-// defragmentTo is Defragment for an actor: it never waits.
+// defragmentTo is like Defragment, but never blocks, so that an actor can call it. The result is sent to reply.
 func (c *Client) defragmentTo(reply actors.Reply[struct{}]) {
 	m := &backend.DefragmentFile{Reply: reply}
 	if err := c.ref.Tell(actors.Normal, m); err != nil {
@@ -51,12 +52,13 @@ func (c *Client) defragmentTo(reply actors.Reply[struct{}]) {
 	}
 }
 
-// NoteQuotaRaise says with which request the quota of this member raised its NOSPACE alarm, or tried to; 0 is none.
-// --quota-auto-disarm ends no other alarm.
+// NoteQuotaRaise records the ID of a request with which this member raised, or tried to raise, its NOSPACE alarm
+// because of the quota. An ID of 0 is ignored. --quota-auto-disarm disarms only alarms that the quota has raised.
 func (c *Client) NoteQuotaRaise(id proto.RequestID) { c.raises.Note(id) }
 
-// AdoptAlarm makes the member's NOSPACE alarm, if it is raised now, the quota's: at a start, when the log is applied
-// and no client was served yet, nobody knows any more who raised it.
+// AdoptAlarm records the member's NOSPACE alarm, if it is active, as raised by the quota. It is called at a start,
+// after the log has been applied and before any client is served, because the record of who raised the alarm does not
+// survive a restart.
 func (c *Client) AdoptAlarm(member proto.MemberID) {
 	for _, a := range c.State().Alarms {
 		if mvcc.AlarmIs(a, member, pb.AlarmType_NOSPACE) {
@@ -67,10 +69,10 @@ func (c *Client) AdoptAlarm(member proto.MemberID) {
 
 // Types of package internal/caretaker, which documents their fields and methods.
 type (
-	// Retention is how much history is kept before it is compacted without being asked.
+	// Retention is how much history is kept by automatic compaction.
 	Retention = caretaker.Retention
-	// CareConfig says what a caretaker does.
+	// CareConfig configures the automatic maintenance that a Caretaker does.
 	CareConfig = caretaker.CareConfig
-	// Caretaker is the running caretaker.
+	// Caretaker is the running actor for automatic maintenance.
 	Caretaker = caretaker.Caretaker
 )

@@ -14,12 +14,15 @@ import (
 	"troupe/storeactor/internal/mvcc"
 )
 
-// ShortenPlan cuts a RangeChunk.Next of a range with a sort target down to one key. The next chunk then sorts again.
+// ShortenPlan shortens a RangeChunk.Next to its first key. It is for a range with a sort target, whose Next lists the
+// following keys in sorted order. A later RangeChunk call then has to sort again.
 func ShortenPlan(plan []byte) []byte { return mvcc.ShortenPlan(plan) }
 
-// RangeChunk reads at most limit keys of the range of q, beginning at a chunk's Next (nil: the range's first), at
-// the revision q.Revision, 0 meaning the current one. The caller owns the body. Errors: as of Range; ErrCompacted also
-// when a compaction has passed the revision since the last chunk.
+// RangeChunk reads at most limit keys of the range of q, at q.Revision, or at the current revision if that is 0. from
+// is the previous chunk's Next, or nil for the first chunk. The caller owns the body of the result.
+//
+// It returns the same errors as Range. It also returns ErrCompacted if a compaction has passed the revision since the
+// previous chunk.
 func (c *Client) RangeChunk(ctx context.Context, q *pb.RangeRequest, from []byte, limit int64) (RangeChunk, error) {
 	var chunk RangeChunk
 	_, err := c.read(ctx, func(v *View) (*proto.Result, error) {
@@ -30,8 +33,8 @@ func (c *Client) RangeChunk(ctx context.Context, q *pb.RangeRequest, from []byte
 	return chunk, err
 }
 
-// CountFrom counts the keys of the range of q from a key on, at q.Revision. It waits while an install has freed the
-// index.
+// CountFrom counts the keys of the range of q from the key from on, at q.Revision. It blocks while the in-memory
+// index is unavailable because a snapshot is being installed.
 func (c *Client) CountFrom(q *pb.RangeRequest, from []byte) (int64, error) {
 	v := new(View)
 	if err := c.showIndex(context.Background(), v); err != nil {
@@ -41,7 +44,8 @@ func (c *Client) CountFrom(q *pb.RangeRequest, from []byte) (int64, error) {
 	return mvcc.CountFrom(v, q, from)
 }
 
-// showIndex makes v a view of the published state, once that has an index. Errors: as of WaitApplied.
+// showIndex makes v a view of the published state. While a snapshot install has freed the in-memory index, it waits
+// for a state that has an index again. It returns the errors of WaitApplied.
 func (c *Client) showIndex(ctx context.Context, v *View) error {
 	for {
 		s := c.retained()
@@ -56,9 +60,10 @@ func (c *Client) showIndex(ctx context.Context, v *View) error {
 	}
 }
 
-// Keyspace reports which prefixes take the space. It walks over the index in the caller's goroutine, in pieces of half
-// a millisecond, each with a view of its own. Beside requests it takes a quarter of a processor at most, and nothing
-// waits for it. Values are not read, only their lengths. Errors: the context's cause.
+// Keyspace reports how much space the keys take, by prefix. It walks the index on the caller's goroutine, in chunks
+// of about half a millisecond, and takes a new view for each chunk. While the member serves requests, the walk uses
+// at most a quarter of a processor, and no request waits for it. It reads only the lengths of the values. If ctx
+// ends, it returns the context's cause.
 func (c *Client) Keyspace(ctx context.Context, q KeyspaceQuery) (Keyspace, error) {
 	walk := mvcc.NewKeyspaceWalk(q)
 	from := c.State().Revision
@@ -71,7 +76,8 @@ func (c *Client) Keyspace(ctx context.Context, q KeyspaceQuery) (Keyspace, error
 	return report, nil
 }
 
-// walk calls piece, each time with a new view and after a pause, until it is done.
+// walk calls piece repeatedly until piece reports that it is done. Each call gets a new view, and walk pauses between
+// the calls while the member serves requests.
 func (c *Client) walk(ctx context.Context, piece func(v *View, most int) (done bool, err error)) error {
 	for {
 		v := new(View)
@@ -96,7 +102,8 @@ func (c *Client) walk(ctx context.Context, piece func(v *View, most int) (done b
 	}
 }
 
-// Prefetch announces calls of View.Value. It may wait for the disk, but for less time than they would.
+// Prefetch loads the given versions from the disk ahead of calls of View.Value. It may wait for the disk, but for
+// less time than those calls would without it.
 func (c *Client) Prefetch(versions iter.Seq[proto.Version]) {
 	v := c.View()
 	defer v.Release()

@@ -11,20 +11,22 @@ import (
 	"troupe/storeactor/internal/mvcc"
 )
 
-// When a member starts, it and each of its peers compare several times, and each time both walk all their keys. Go lets
-// a goroutine run for 10 ms, so with a walk on each processor a read would wait that long at every step. So one walk
-// runs at a time, and pauses while there are requests. Most ask for the same few revisions, whose digests are kept.
+// When a member starts, it compares its data with each peer several times, and each time both sides walk all their
+// keys. Go lets a goroutine run for 10 ms before it preempts it. With a walk on every processor, a read would wait
+// that long at each of its steps. So only one walk runs at a time, and it pauses while the member serves requests.
+// Most comparisons need the same few revisions, so the latest digests are cached.
 
 const (
-	// fingerprintRest is how many times longer a walk pauses than it has worked, while there are requests.
+	// fingerprintRest is the length of a walk's pauses, as a multiple of the time that it has worked. The walk pauses
+	// only while the member serves requests.
 	fingerprintRest = 1
 	digestsKept     = 4
 )
 
-// fingerprints lets walks take turns.
+// fingerprints serializes the walks over all keys, and caches their digests.
 type fingerprints struct {
 	turn *semaphore.Weighted
-	// recent belongs to whoever has the turn. The newest comes first.
+	// recent holds the latest digests, newest first. Only the holder of turn may use it.
 	recent []keptDigest
 }
 
@@ -33,11 +35,11 @@ type keptDigest struct {
 	sum uint32
 }
 
-// Digest returns a checksum of the keys at a revision, by which members compare their data. It walks the index in the
-// caller's goroutine, and reads a few MiB. Errors: ErrCompacted, ErrFutureRevision, ErrViewCutOff, the file's, the
-// context's.
+// Digest returns a checksum of the keys at a revision, by which members compare their data. It walks the index on the
+// caller's goroutine, and reads a few MiB. It returns ErrCompacted, ErrFutureRevision, ErrViewCutOff, an error of the
+// file, or the context's error.
 func (c *Client) Digest(ctx context.Context, at proto.Revision) (uint32, error) {
-	v := c.View() // before the wait, during which the revision may be compacted
+	v := c.View() // take the view first, because the revision may be compacted during the wait
 	defer v.Release()
 	f := &c.fingerprints
 	if err := f.turn.Acquire(ctx, 1); err != nil {
@@ -55,8 +57,8 @@ func (c *Client) Digest(ctx context.Context, at proto.Revision) (uint32, error) 
 	return sum, err
 }
 
-// NewestRecord returns the last put up to a revision whose key has not changed since, or zero. It also returns the
-// current revision, through which that put is known to have lasted.
+// NewestRecord returns the checksum of the last put up to a revision whose key has not changed since, or the zero
+// value if there is no such put. It also returns the current revision, up to which the key is known to be unchanged.
 func (c *Client) NewestRecord(ctx context.Context, upTo proto.Revision) (
 	_ proto.RecordSum, current proto.Revision, _ error) {
 	if err := c.fingerprints.turn.Acquire(ctx, 1); err != nil {
@@ -69,7 +71,8 @@ func (c *Client) NewestRecord(ctx context.Context, upTo proto.Revision) (
 	return record, v.State().Revision, err
 }
 
-// restBesideRequests returns what a walk calls between its pieces. It fails once ctx has ended.
+// restBesideRequests returns the function that a walk calls between its chunks. That function pauses while the member
+// serves requests, and returns an error once ctx has ended.
 func (c *Client) restBesideRequests(ctx context.Context) func() error {
 	since := c.clock.Now()
 	return func() error {
@@ -80,7 +83,8 @@ func (c *Client) restBesideRequests(ctx context.Context) func() error {
 	}
 }
 
-// Record returns the checksum of a put, or zero if the store does not hold it. It also returns the current revision.
+// Record returns the checksum of the put with the given version, or the zero value if the store does not hold that
+// put. It also returns the current revision.
 func (c *Client) Record(version proto.Version) (_ proto.RecordSum, current proto.Revision, _ error) {
 	v := c.View()
 	defer v.Release()

@@ -14,7 +14,7 @@ import (
 	"troupe/storeactor/internal/mvcc"
 )
 
-// PrefixQuotaError refuses a request whose puts do not fit into the quota of a prefix.
+// PrefixQuotaError is the error for a request whose puts do not fit into the quota of a prefix.
 type PrefixQuotaError struct {
 	Quota PrefixQuotaUse
 	// Cost is about how many bytes the request would add.
@@ -27,9 +27,12 @@ func (e *PrefixQuotaError) Error() string {
 		e.Quota.Prefix, e.Quota.Used, e.Quota.Limit, e.Cost)
 }
 
-// CheckPrefixQuotas returns a *PrefixQuotaError, and counts it, if a request should not be proposed.
-// Requests that are not applied yet are not counted, so a prefix can exceed its quota by those. Only a put with
-// ignore_value under a quota reads the database, so only that can wait, or fail with ErrViewCutOff.
+// CheckPrefixQuotas returns a *PrefixQuotaError if a request would exceed the quota of a prefix, and so should not be
+// proposed. It counts the rejection in a metric. Requests that are not applied yet do not count towards the usage, so
+// a prefix can exceed its quota by their size.
+//
+// The check reads the database only for a put with ignore_value under a quota. Only in that case can it block, or
+// fail with ErrViewCutOff.
 func (c *Client) CheckPrefixQuotas(r *pb.InternalRaftRequest) (err error) {
 	q, cost := keyspace.ExceededQuota(c.State().PrefixQuotas, r, func(key []byte) (size int64) {
 		if err == nil {
@@ -61,13 +64,14 @@ func (c *Client) headBytes(key []byte) (size int64, err error) {
 
 const prefixCountJob = "count prefix"
 
-// countPrefix starts the next count of a prefix, if one is due. All that the machine has executed must be published.
+// countPrefix starts a job that counts the usage of the next prefix, if a count is due. Everything that s.machine has
+// executed must already be published.
 func (s *store) countPrefix(self actors.Self[backend.StoreMessage]) {
 	count, walk := s.machine.NextPrefixCount(), s.walk
 	if count == nil {
 		return
 	}
-	self.Cancel(prefixCountJob, context.Canceled) // that of a machine which an install has replaced
+	self.Cancel(prefixCountJob, context.Canceled) // a count for the machine that an install has replaced
 	self.Go(actors.Job[backend.StoreMessage]{Name: prefixCountJob, Run: func(ctx context.Context) backend.StoreMessage {
 		err := walk(ctx, count.Piece)
 		return prefixCounted{count: count, err: err, canceled: ctx.Err() != nil}

@@ -11,30 +11,31 @@ import (
 // KeyRange is a set of keys: one key, the keys of [From, To), or all keys from From on.
 type KeyRange = schema.KeyRange
 
-// NewKeyRange gives the keys that (key, range_end) means: no range_end is the one key, the single byte 0 is every key
-// from key on, anything else ends the range before it.
+// NewKeyRange returns the set of keys that a request's key and range_end stand for. An empty rangeEnd means only key.
+// A rangeEnd of the single byte 0 means every key from key on. Any other rangeEnd means the keys in [key, rangeEnd).
 func NewKeyRange(key, rangeEnd []byte) KeyRange { return schema.NewKeyRange(key, rangeEnd) }
 
-// CheckRange says what is wrong with the form of a range: ErrKeyEmpty or ErrSortOption.
+// CheckRange returns ErrKeyEmpty or ErrSortOption if a range request is malformed.
 func CheckRange(r *pb.RangeRequest) error { return requestcheck.CheckRange(r) }
 
-// CheckPut says what is wrong with the form of a put: ErrKeyEmpty, ErrValueProvided or ErrLeaseProvided.
+// CheckPut returns ErrKeyEmpty, ErrValueProvided or ErrLeaseProvided if a put request is malformed.
 func CheckPut(r *pb.PutRequest) error { return requestcheck.CheckPut(r) }
 
-// CheckDeleteRange says what is wrong with the form of a deletion: ErrKeyEmpty.
+// CheckDeleteRange returns ErrKeyEmpty if a delete request is malformed.
 func CheckDeleteRange(r *pb.DeleteRangeRequest) error { return requestcheck.CheckDeleteRange(r) }
 
-// CheckTxn says what is wrong with the form of a txn.
+// CheckTxn returns an error if a transaction is malformed.
 func CheckTxn(r *pb.TxnRequest, operationsMax int) error {
 	return requestcheck.CheckTxn(r, operationsMax)
 }
 
-// TxnReadOnly reports whether a txn consists of ranges alone at its top level.
+// TxnReadOnly reports whether all top-level operations of a transaction are ranges.
 func TxnReadOnly(r *pb.TxnRequest) bool { return requestcheck.TxnReadOnly(r) }
 
-// TxnSerializable reports whether a txn consists of serializable ranges alone, so that it needs no quorum.
+// TxnSerializable reports whether all operations of a transaction are serializable ranges, so that it needs no
+// quorum.
 func TxnSerializable(r *pb.TxnRequest) bool { return requestcheck.TxnSerializable(r) }
 
-// CheckRangeStream says whether a range can be read in chunks: as in etcd, only without filters, and in key order or
-// with a sort target and no order.
+// CheckRangeStream returns an error unless a range can be read in chunks. As in etcd, the range must have no filters,
+// and must either be in key order or have a sort target without a sort order.
 func CheckRangeStream(q *pb.RangeRequest) error { return mvcc.CheckRangeStream(q) }

@@ -8,40 +8,43 @@ import (
 	"troupe/storeactor/internal/mvcc"
 )
 
-// Restored is everything a start reads from the file, and the read handle that belongs to it. Restore makes it; Spawn
-// takes it over, with the handle's one reference.
+// Restored is everything that a start reads from the database, together with the read handle through which it was
+// read. Restore creates it. Spawn takes ownership of it, including the handle's only reference.
 type Restored struct {
 	// Index and Term are the consistent index and its term; both 0 in a fresh file.
 	Index proto.Index
 	Term  proto.Term
 	// ConfState is the decoded confState record, nil when there is none.
 	ConfState *raftpb.ConfState
-	// Scheduled and Finished are the compaction records, -1 when there is none: a compaction at 0 is legal, once.
+	// Scheduled and Finished are the revisions of the last scheduled and the last finished compaction, or -1 if there is
+	// none. 0 cannot stand for none, because one compaction at revision 0 is legal.
 	Scheduled, Finished proto.Revision
-	// Keys is what the index builder made of the key bucket.
+	// Keys is the in-memory index that was built from the key bucket.
 	Keys *restoredKeys
 	// Leases is the lease bucket.
 	Leases []proto.Lease
 	// Alarms is the alarm bucket.
 	Alarms []Alarm
-	// Membership holds members, removed ids, cluster version and downgrade; ClusterID is not in the file and stays 0.
+	// Membership holds the members, the removed IDs, the cluster version and the downgrade state. Its ClusterID is 0,
+	// because the database does not store that.
 	Membership *proto.Membership
-	// AuthEnabled and AuthRevision are the auth bucket's.
+	// AuthEnabled and AuthRevision are read from the auth bucket.
 	AuthEnabled  bool
 	AuthRevision uint64
-	// View is a read handle on what was read, Sizes its sizes.
+	// View is a read handle on the commit that was read, and Sizes holds the database's sizes at that commit.
 	View  FileView
 	Sizes FileSizes
 
 	auth []proto.BucketWrite // the records of the three auth buckets
 }
 
-// restoredKeys is a finished index. The released API has this package's type in Restored.Keys, which is why Restored is
-// not an alias.
+// restoredKeys is a fully built index. In the released API, Restored.Keys has this type of this package. That is why
+// Restored cannot be an alias of mvcc.Restored.
 type restoredKeys mvcc.RestoredKeys
 
-// Restore reads everything a start needs out of the file, written by us or by etcd 3.4 or later. cacheBytes bounds the
-// values that are kept in memory later; 0 is the default. On success the caller owns the read handle in the answer.
+// Restore reads everything that a start needs from a database that troupe, or etcd 3.4 or later, has written.
+// cacheBytes bounds the cache of values, and 0 selects the default. On success, the caller owns the read handle in
+// the result's View.
 func Restore(file File, cacheBytes int64) (*Restored, error) {
 	r, err := mvcc.Restore(file, cacheBytes)
 	if err != nil {
@@ -54,7 +57,7 @@ func Restore(file File, cacheBytes int64) (*Restored, error) {
 	}, nil
 }
 
-// internal converts r back, with what the caller has changed in it.
+// internal converts r back to an mvcc.Restored, including any changes that the caller has made to r.
 func (r *Restored) internal() *mvcc.Restored {
 	return &mvcc.Restored{Keys: (*mvcc.RestoredKeys)(r.Keys), Sizes: r.Sizes,
 		Index: r.Index, Term: r.Term, ConfState: r.ConfState, Scheduled: r.Scheduled, Finished: r.Finished,
@@ -62,10 +65,10 @@ func (r *Restored) internal() *mvcc.Restored {
 		AuthEnabled: r.AuthEnabled, AuthRevision: r.AuthRevision, View: r.View, AuthRecords: r.auth}
 }
 
-// Put commits one record to the file that r was read from, before Spawn, and renews r's read handle. It is for records
-// that the store keeps no state of. After ErrDiskFull nothing has changed.
+// Put commits one record to the file that r was read from, and renews r's read handle. It must be called before
+// Spawn, and only for a record from which the store derives no state. If it returns ErrDiskFull, nothing has changed.
 func (r *Restored) Put(file File, record proto.BucketWrite) error {
-	r.View.Release() // a commit that maps the file again waits for all handles
+	r.View.Release() // a commit that remaps the file would wait for this handle
 	r.View = nil
 	err := dbfile.Commit(file.Begin, record)
 	view, viewErr := file.View()

@@ -7,10 +7,10 @@ import (
 	"troupe/storeactor/internal/salvage"
 )
 
-// DamagedDatabase is the readable part of a damaged database.
+// DamagedDatabase is the readable part of a corrupt database.
 type DamagedDatabase = salvage.Database
 
-// SurveyDamaged finds the readable records in the bytes of a database, which it reads again for a copy.
+// SurveyDamaged finds the readable records in a corrupt database. The result reads file again when it makes a copy.
 func SurveyDamaged(ctx context.Context, file io.ReaderAt, size int64) (*DamagedDatabase, error) {
 	return salvage.Survey(ctx, file, size)
 }

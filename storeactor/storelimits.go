@@ -8,44 +8,49 @@ import (
 
 // Limits of the store actor and its client.
 const (
-	// storeMessagesMax and storeBytesMax bound what apply may have handed over. Apply keeps its own, lower bounds, so
-	// that reaching these is a broken invariant rather than load. One entry of up to 512 MiB may exceed apply's bound.
+	// storeMessagesMax and storeBytesMax bound the batches from the apply actor in the store's mailbox. The apply actor
+	// keeps to lower bounds of its own, so reaching these is a broken invariant and not overload. A single entry of up
+	// to 512 MiB may exceed the apply actor's bound.
 	storeMessagesMax = 1 << 14
 	storeBytesMax    = 1 << 30
-	// applyCommandBytes is what a command counts for beyond the bytes of its entry.
+	// applyCommandBytes is the overhead that is counted for each command, in addition to the bytes of its entry.
 	applyCommandBytes = 128
 	// storeTurnMessages and storeTurnBytes bound one turn, so that one publish does not wait for a long queue.
 	storeTurnMessages = 256
 	storeTurnBytes    = 8 << 20
-	// loanPeriod is the least time for which a response beyond its reservation stays charged to the store.
+	// loanPeriod is the least time for which the store stays charged for the memory by which a response exceeded its
+	// reservation (see loans.go in package mvcc).
 	loanPeriod = 50 * time.Millisecond
 	// cacheAgePeriod is how long a cached value may go unread before Config.UnreadCacheBytes applies to it. Reading a
 	// full default cache from the database again costs about 15 ms of CPU, which is a thousandth of this period.
 	cacheAgePeriod = 10 * time.Second
-	// storeControlMessages and storeControlBytes bound the control lane: what the backend reports. It has at most one
-	// report per write and per compaction outstanding, and those are bounded by the credit.
+	// storeControlMessages and storeControlBytes bound the mailbox's control lane, which carries the backend's reports.
+	// At most one report is outstanding for each write and each compaction, and the limit on unwritten bytes bounds
+	// their number.
 	storeControlMessages = 1 << 16
 	storeControlBytes    = 64 << 20
-	// compactionStepKeys is how many keys one turn compacts in the index, in less than a millisecond, and
-	// compactionStepPause is the pause to the next: nobody waits for a compaction, and every write waits for the turn it
-	// meets.
+	// compactionStepKeys is how many keys of the index one turn compacts, which takes less than a millisecond.
+	// compactionStepPause is the pause before the next step. The steps are small because nobody waits for a compaction,
+	// whereas a write that arrives during a step has to wait for that step.
 	compactionStepKeys  = 128
 	compactionStepPause = time.Millisecond
-	// A step takes compactionStepLead more keys for each change since the last step, up to compactionStepKeysMax, so
-	// that a compaction outruns the writes also when turns are long.
+	// A step compacts compactionStepLead more keys for each change since the last step, up to compactionStepKeysMax in
+	// all. That keeps a compaction faster than the writes even when turns are long.
 	compactionStepLead    = 4
 	compactionStepKeysMax = 2048
-	// slowApplyDefault is the time above which an entry or a read counts as a slow apply. etcd's default.
+	// slowApplyDefault is the time above which an entry or a read counts as a slow apply. It equals etcd's default.
 	slowApplyDefault = 100 * time.Millisecond
-	// cutOffRetry is how long a reader whose handle was cut off waits for the next published state. The checkpoint that
-	// cut it off publishes one when it is done.
+	// cutOffRetry is how long a reader that got ErrViewCutOff waits before it tries the published state again. The
+	// checkpoint that revoked the reader's handle publishes a new state when it is done.
 	cutOffRetry = time.Millisecond
-	// quotaReadTimeout ends that wait for the check of a prefix quota, which has no context. It is a write's default.
+	// quotaReadTimeout limits how long the check of a prefix quota retries after ErrViewCutOff, because that check has
+	// no context. It equals the default timeout of a write.
 	quotaReadTimeout = 7 * time.Second
-	// keyspaceChunkVersions is how many versions one piece of the walk counts: half a millisecond when their pages are in
-	// memory. A piece is not interrupted, and a member at rest has one processor.
+	// keyspaceChunkVersions is how many versions one chunk of a walk over the index counts. That takes half a
+	// millisecond when their pages are in memory. The chunks are small because a chunk is not interrupted, and an idle
+	// member uses only one processor.
 	keyspaceChunkVersions = 256
-	// keyspaceRest is the rest after a piece, in lengths of the piece.
+	// keyspaceRest is the pause after a chunk of a walk, as a multiple of the time that the chunk took.
 	keyspaceRest = 3
 )
 

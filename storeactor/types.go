@@ -10,21 +10,21 @@ import (
 
 // Types of the internal packages mvcc, codec, keyspace and dbread, which document their fields and methods.
 type (
-	// Alarm is one raised alarm: which member, which kind.
+	// Alarm is one active alarm, with its member and its type.
 	Alarm = codec.Alarm
-	// KeyspaceQuery asks which prefixes take the space.
+	// KeyspaceQuery is a request for a Keyspace report.
 	KeyspaceQuery = keyspace.Query
-	// PrefixUse is what the keys of one prefix take.
+	// PrefixUse is the space that the keys of one prefix take.
 	PrefixUse = keyspace.PrefixUse
-	// Keyspace is a report of which prefixes take the space.
+	// Keyspace is a report of how much space the keys take, by prefix.
 	Keyspace = keyspace.Report
-	// PrefixQuota limits what the keys of a prefix may take, history included.
+	// PrefixQuota limits the space that the keys of a prefix may take, including their history.
 	PrefixQuota = keyspace.PrefixQuota
-	// PrefixQuotaUse is such a quota and its use.
+	// PrefixQuotaUse is a PrefixQuota together with the current usage of its prefix.
 	PrefixQuotaUse = keyspace.PrefixQuotaUse
-	// RangeChunk is a piece of a range that is read bit by bit at one revision.
+	// RangeChunk is one chunk of a range that is read in several calls at one revision.
 	RangeChunk = mvcc.RangeChunk
-	// SnapshotInfo is what a database says about itself.
+	// SnapshotInfo is the metadata that a snapshot's database contains.
 	SnapshotInfo = dbread.SnapshotInfo
 	// DatabaseInfo describes a database that passed its checks.
 	DatabaseInfo = dbread.DatabaseInfo
@@ -38,11 +38,11 @@ type (
 type (
 	// PeerSnapshot is the database for a follower: raw bbolt pages, without the checksum that ends a backup.
 	PeerSnapshot = backend.PeerSnapshot
-	// HashResult is the answer to HashKV.
+	// HashResult is the result of HashKV.
 	HashResult = backend.HashResult
-	// FileStatus is what the backend tells of the disk under the file.
+	// FileStatus is the backend's report on the disk that holds the database.
 	FileStatus = backend.FileStatus
-	// CommitLog is the log as the store needs it; raftactor's client implements it.
+	// CommitLog is the part of the raft log that the store needs. raftactor's client implements it.
 	CommitLog = backend.CommitLog
 	// Snapshot is the whole database as of one commit, in the format that etcd and its tools open.
 	Snapshot = backend.Snapshot
@@ -50,7 +50,7 @@ type (
 
 // Constants of package internal/backend.
 const (
-	// SnapshotsOpenMax bounds the snapshots that wait, are being made, or are being downloaded: each may take as much
-	// disk as the database.
+	// SnapshotsOpenMax bounds the snapshots that are waiting, being made or being downloaded. Each of them may take as
+	// much disk space as the database.
 	SnapshotsOpenMax = backend.SnapshotsOpenMax
 )
