@@ -22,7 +22,7 @@ const (
 	MemberAttributes
 	Downgrade
 	firstRequest
-	// None is not counted: a leader's first entry, a conf change, a range that nobody waits for.
+	// None marks an entry that is not counted: a leader's first entry, a conf change, or a range that nobody waits for.
 	None = Op(len(ops))
 )
 
@@ -74,24 +74,25 @@ func OpOf(r *pb.InternalRaftRequest) Op {
 
 // Entry is one entry that was applied.
 type Entry struct {
-	series Op // twice the kind, plus one after a success
+	series Op // index into Histogram.series: 2 * Op, plus 1 after a success
 	took   time.Duration
 }
 
-// Append adds an entry to those of a turn.
+// Append adds an applied entry to list, which collects the entries of one turn of the store. It skips an entry with
+// the op None.
 func Append(list []Entry, op Op, err error, took time.Duration) []Entry {
 	if op == None {
 		return list
 	}
 	series := 2 * op
-	if err == nil || errors.Is(err, schema.ErrCompacted) { // etcd's idea of success
+	if err == nil || errors.Is(err, schema.ErrCompacted) { // etcd counts ErrCompacted as a success
 		series++
 	}
 	return append(list, Entry{series, took})
 }
 
-// Histogram is a prometheus.Collector. It remembers its series, because finding one by its labels takes a lock and a
-// hash. Only one goroutine may call Add.
+// Histogram is a prometheus.Collector. It caches its series, because finding a series by its labels takes a lock and
+// a hash computation. Only one goroutine may call Add.
 type Histogram struct {
 	*prometheus.HistogramVec
 	series [2 * None]prometheus.Observer
@@ -105,7 +106,8 @@ func NewHistogram() *Histogram {
 	}, []string{"version", "op", "success"})}
 }
 
-// Add counts the entries of a turn. It returns how many of them took longer than slow, and the longest time.
+// Add records the durations of a turn's entries. It returns how many entries took longer than slow, and the longest
+// duration.
 func (h *Histogram) Add(entries []Entry, slow time.Duration) (count int, slowest time.Duration) {
 	for _, e := range entries {
 		if h.series[e.series] == nil {
