@@ -2,12 +2,12 @@ package backend
 
 import "errors"
 
-// Errors of requests that have too many others before them.
+// Errors for a request that is rejected because too many requests of its kind are already in progress.
 var (
-	// ErrDefragmentationsWaiting says that too many callers wait for a defragmentation already.
+	// ErrDefragmentationsWaiting means that too many callers are already waiting for a defragmentation.
 	ErrDefragmentationsWaiting = errors.New("storeactor: too many requests for a defragmentation are waiting")
-	// ErrSnapshotsOpen says that as many snapshots are being made and downloaded as may be at a time.
+	// ErrSnapshotsOpen means that the maximum number of snapshots is already being made or downloaded.
 	ErrSnapshotsOpen = errors.New("storeactor: too many snapshots are being downloaded")
-	// ErrHashesWaiting says that too many hash requests wait already.
+	// ErrHashesWaiting means that too many hash requests are already waiting.
 	ErrHashesWaiting = errors.New("storeactor: too many hash requests are waiting")
 )

@@ -14,21 +14,22 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// hasher computes hashes, one job at a time. A hash waits for the commit of the writes that were sent before it, and
-// reads that commit's handle. Deletions of a later compaction cannot be in it, because they start only after the commit
-// that stored its scheduled revision.
+// hasher computes hashes of the database, one job at a time. A hash request waits until the writes that were sent
+// before it are committed, and then uses the read handle of that commit. That handle cannot contain deletions of a
+// later compaction, because those start only after the commit that stores the compaction's scheduled revision.
 type hasher struct {
 	part
-	waiting []waitingHash   // for a commit
-	ready   []*hashJob      // have their handle
-	running dbfile.FileView // the handle that the job reads; nil while there is none
-	// unhashed is the last compaction while its hash is not known and the next compaction has not begun.
+	waiting []waitingHash   // requests that wait for a commit
+	ready   []*hashJob      // jobs that have their read handle
+	running dbfile.FileView // the read handle of the running job, or nil
+	// unhashed describes the last compaction, as long as its hash has not been computed and the next compaction has not
+	// begun.
 	unhashed *compactionHash
-	// ahead is how many more compactions start their hash unasked.
+	// ahead is the number of further compactions whose hash is computed without a request.
 	ahead int
 }
 
-// waitingHash waits until the file holds its index.
+// waitingHash is a hash request that waits until the database holds the index after.
 type waitingHash struct {
 	request *HashRequest
 	after   proto.Index
@@ -36,10 +37,11 @@ type waitingHash struct {
 
 func (h *hasher) busy() bool { return h.running != nil }
 
-// reads reports whether the running hash reads that handle.
+// reads reports whether the running hash job uses the given read handle.
 func (h *hasher) reads(view dbfile.FileView) bool { return view == h.running }
 
-// admit answers what needs no file, and queues the rest behind the commit of everything sent before it.
+// admit handles a hash request. It responds at once if the result is stored or the request is invalid. Otherwise it
+// queues the request until all writes that were sent before it are committed.
 func (h *hasher) admit(m *HashRequest) {
 	revision := m.Revision
 	if m.LastCompaction || revision > 0 && revision <= m.State.Compacted {
@@ -72,11 +74,16 @@ func (h *hasher) admit(m *HashRequest) {
 	}
 }
 
-// compactionBegins forgets the last compaction, whose hash cannot be computed once the next one deletes.
+// compactionBegins forgets the previous compaction, whose hash cannot be computed once the new compaction deletes
+// records.
 func (h *hasher) compactionBegins() { h.unhashed = nil }
 
-// compactionEnded computes the hash of a compaction that has just ended if that is cheap, starts it if it is likely to
-// be asked for, and otherwise keeps what a later request needs. c is nil for a resumed compaction, which has no hash.
+// compactionEnded decides when the hash of a compaction that has just ended is computed:
+//   - at once, if the database is small;
+//   - in a job that starts now, if a request is likely or c takes much memory;
+//   - otherwise when a request arrives, for which c is kept.
+//
+// c is nil for a compaction that has no hash, such as one that was resumed after a restart.
 func (h *hasher) compactionEnded(c *compactionHash) {
 	if c == nil {
 		return
@@ -84,7 +91,7 @@ func (h *hasher) compactionEnded(c *compactionHash) {
 	wanted := h.ahead > 0 || len(c.deleted) > hashRunsMax
 	h.ahead = max(h.ahead-1, 0)
 	if h.cfg.File.Sizes().InUse <= h.cfg.HashAtOnceBytes {
-		if result, err := c.compute(h.b.view); err == nil { // else a request will get the error
+		if result, err := c.compute(h.b.view); err == nil { // after an error, a later request tries again and gets the error
 			h.cfg.Stored.add(result)
 			return
 		}
@@ -96,11 +103,12 @@ func (h *hasher) compactionEnded(c *compactionHash) {
 	}
 }
 
-// queueCompaction has the hash of the last compaction computed and stored, even if the caller leaves.
+// queueCompaction queues a job that computes and stores the hash of the last compaction. The job finishes even if the
+// caller stops waiting.
 func (h *hasher) queueCompaction(reply actors.Reply[HashResult], current proto.Revision) {
 	c, stored := h.unhashed, h.cfg.Stored
 	h.queue(reply, nil, current, h.metrics.hashRevision, func(view dbfile.FileView) (HashResult, error) {
-		if result, found := stored.at(c.revision); found { // by the job before this one
+		if result, found := stored.at(c.revision); found { // an earlier job has stored it
 			return result, nil
 		}
 		result, err := c.compute(view)
@@ -111,7 +119,7 @@ func (h *hasher) queueCompaction(reply actors.Reply[HashResult], current proto.R
 	})
 }
 
-// queueRequested has Hash or HashKV computed for the state of the request.
+// queueRequested queues a job that computes Hash or HashKV for the state in the request.
 func (h *hasher) queueRequested(m *HashRequest) {
 	if m.Whole {
 		h.queue(m.Reply, m.Left, m.State.Revision, h.metrics.hash, func(view dbfile.FileView) (HashResult, error) {
@@ -126,13 +134,13 @@ func (h *hasher) queueRequested(m *HashRequest) {
 		if rule.Revision == 0 {
 			rule.Revision = m.State.Revision
 		}
-		rule.Keep = mvcc.HashKeep(m.State, rule.Revision) // may walk the index, so not in the actor's turn
+		rule.Keep = mvcc.HashKeep(m.State, rule.Revision) // this may walk the index, so it runs in the job
 		sum, err := HashKeyValues(view, rule)
 		return HashResult{Hash: sum, CompactRevision: rule.Compacted, HashRevision: rule.Revision}, err
 	})
 }
 
-// queue gives a hash the handle of the last commit.
+// queue adds a hash job to h.ready, with a reference to the read handle of the last commit.
 func (h *hasher) queue(
 	reply actors.Reply[HashResult], left func() error, current proto.Revision, seconds prometheus.Observer,
 	compute func(dbfile.FileView) (HashResult, error),
@@ -143,8 +151,9 @@ func (h *hasher) queue(
 	})
 }
 
-// advance gives every hash whose writes are in the file its handle, at once and before a later compaction can delete
-// what it counts, and starts the first when no other runs.
+// advance gives a read handle to every waiting request whose writes have been committed. That must happen at once,
+// before a later compaction can delete records that the hash covers. If no hash job is running, advance also starts
+// the next job.
 func (h *hasher) advance() {
 	for len(h.waiting) > 0 && h.b.filed.index >= h.waiting[0].after && !h.b.viewEnded() {
 		h.queueRequested(h.waiting[0].request)
@@ -163,7 +172,7 @@ func (h *hasher) advance() {
 	})
 }
 
-// ended takes the job's report.
+// ended records that the running hash job has finished.
 func (h *hasher) ended() {
 	h.running = nil
 	if h.unhashed == nil {
@@ -174,7 +183,7 @@ func (h *hasher) ended() {
 	}
 }
 
-// failWaiting answers those that wait for a commit.
+// failWaiting fails the hash requests that wait for a commit.
 func (h *hasher) failWaiting(err error) {
 	for _, w := range h.waiting {
 		w.request.Reply.Fail(err)
@@ -182,14 +191,15 @@ func (h *hasher) failWaiting(err error) {
 	h.waiting = nil
 }
 
-// drop forgets the database that an install replaces. Hashes that have their handle finish on it.
+// drop forgets the state of the database that a snapshot install replaces. Hash jobs that already have their read
+// handle finish on the old database.
 func (h *hasher) drop() {
 	h.unhashed = nil
 	h.cfg.Stored.clear()
-	h.failWaiting(dbfile.ErrViewCutOff) // the client asks again
+	h.failWaiting(dbfile.ErrViewCutOff) // the Client retries after this error
 }
 
-// stop answers all but the running hash, which answers by itself.
+// stop fails all hash requests except that of the running job, which sends its own response.
 func (h *hasher) stop() {
 	h.failWaiting(actors.ErrStopped)
 	for _, j := range h.ready {
@@ -198,13 +208,13 @@ func (h *hasher) stop() {
 	}
 }
 
-// hashJob is all that the job of one hash needs.
+// hashJob holds the inputs of the job that computes one hash.
 type hashJob struct {
 	compute func(dbfile.FileView) (HashResult, error)
-	view    dbfile.FileView // one reference
+	view    dbfile.FileView // the job owns one reference
 	reply   actors.Reply[HashResult]
-	left    func() error   // nil if the result is of use without the caller
-	current proto.Revision // for the header
+	left    func() error   // fails once the caller has left; nil if the result is needed anyway
+	current proto.Revision // the revision for the response header
 	seconds prometheus.Observer
 }
 

@@ -47,7 +47,7 @@ func (b *backend) install() {
 
 // dropOldWork forgets everything that was meant for the old database. The snapshot includes the dropped writes.
 func (b *backend) dropOldWork() {
-	// The WAL still answers an outstanding question.
+	// Keep asking, because the WAL will still respond to an outstanding request to confirm a commit index.
 	b.core = checkpointer{limits: b.core.limits, asking: b.core.asking}
 	b.disk.drop()
 	b.compactions.drop()
@@ -55,13 +55,13 @@ func (b *backend) dropOldWork() {
 	b.snapshots.detach()
 }
 
-// switchDatabase makes the snapshot the database and reads it as a start does.
+// switchDatabase replaces the database with the snapshot, and reads the new database as a start does.
 func (b *backend) switchDatabase(m *InstallRequest) (*mvcc.Restored, error) {
 	check := func(received dbfile.File) error { return checkConsistentIndex(received, m.Index) }
 	if err := b.cfg.File.(dbfile.Installer).Install(m.Path, check); err != nil {
 		return nil, err
 	}
-	r, err := mvcc.Restore(b.cfg.File, 0) // the store gives the cache its bound
+	r, err := mvcc.Restore(b.cfg.File, 0) // the store sets the cache's limit later
 	if err != nil {
 		return nil, err
 	}

@@ -14,20 +14,22 @@ import (
 	"troupe/storeactor/internal/dbread"
 )
 
-// Who has the right to the answer of a snapshot request: the worker that has one, or the caller that has gone.
+// The values of SnapshotFile.claim. They settle the race between the backend, which responds to a snapshot request,
+// and a caller that stops waiting.
 const (
 	claimOpen int32 = iota
 	claimAnswered
 	claimAbandoned
 )
 
-// Abandon takes the right to the answer away; false when the answer is there already.
+// Abandon marks the request as abandoned by its caller, so that the backend closes the snapshot instead of delivering
+// it. It returns false if the backend has already responded, and the caller must then take the response.
 func (m *SnapshotFile) Abandon() bool { return m.claim.CompareAndSwap(claimOpen, claimAbandoned) }
 
-// abandoned reports whether nobody waits any more.
+// abandoned reports whether the caller has stopped waiting.
 func (m *SnapshotFile) abandoned() bool { return m.claim.Load() == claimAbandoned }
 
-// deliver answers with a snapshot, or closes it when nobody wants it.
+// deliver responds with s, or closes s if the caller has stopped waiting.
 func (m *SnapshotFile) deliver(s *Snapshot) {
 	if m.claim.CompareAndSwap(claimOpen, claimAnswered) {
 		m.Reply.Send(s)
@@ -36,23 +38,25 @@ func (m *SnapshotFile) deliver(s *Snapshot) {
 	m.Reply.Fail(errors.Join(errSnapshotAbandoned, s.Close()))
 }
 
-// Abort answers with an error.
+// Abort fails the request with err.
 func (m *SnapshotFile) Abort(err error) {
 	m.claim.CompareAndSwap(claimOpen, claimAnswered)
 	m.Reply.Fail(err)
 }
 
-// errSnapshotAbandoned ends the work for a caller that has gone; nobody sees it.
+// errSnapshotAbandoned ends the work on a snapshot whose caller has stopped waiting. No caller sees it.
 var errSnapshotAbandoned = errors.New("storeactor: nobody waits for the snapshot")
 
-// snapshotter opens snapshots behind the commit of the writes that were sent before them, and copies one at a time.
+// snapshotter serves snapshot requests. It opens each snapshot once the writes that were sent before the request are
+// committed. It copies at most one snapshot at a time to a temporary file.
 type snapshotter struct {
 	part
-	waiting   []waitingSnapshot // for a commit
-	pinning   []*snapshotJob    // hold a transaction and have not been copied
-	copying   bool              // a job copies one
-	extending int               // jobs that add the backlog to a snapshot
-	// slots and peerSlots count the snapshots against SnapshotsOpenMax and PeerSnapshotsMax. Any goroutine closes one.
+	waiting   []waitingSnapshot // requests that wait for a commit
+	pinning   []*snapshotJob    // snapshots that hold a read transaction and have not been copied
+	copying   bool              // a job is copying a snapshot
+	extending int               // jobs that add uncommitted writes to a snapshot
+	// slots and peerSlots count the open snapshots against SnapshotsOpenMax and PeerSnapshotsMax. They are atomic
+	// because any goroutine may close a snapshot.
 	slots, peerSlots atomic.Int64
 }
 
@@ -60,11 +64,11 @@ func (s *snapshotter) busy() bool      { return s.copying || s.extending > 0 }
 func (s *snapshotter) copyEnded()      { s.copying = false }
 func (s *snapshotter) extensionEnded() { s.extending-- }
 
-// waitingSnapshot waits until the file holds its index.
+// waitingSnapshot is a snapshot request that waits until the database holds the index after.
 type waitingSnapshot struct {
 	request *SnapshotFile
 	after   proto.Index
-	leave   func() // gives its place among SnapshotsOpenMax back
+	leave   func() // releases the request's slot
 }
 
 func (w waitingSnapshot) fail(err error) {
@@ -72,7 +76,7 @@ func (w waitingSnapshot) fail(err error) {
 	w.request.Abort(err)
 }
 
-// admit queues a snapshot behind the commit of everything sent before it.
+// admit queues a snapshot request until all writes that were sent before it are committed.
 func (s *snapshotter) admit(m *SnapshotFile) {
 	if s.b.stopping {
 		m.Abort(actors.ErrStopped)
@@ -104,7 +108,7 @@ func (s *snapshotter) takeSlot(m *SnapshotFile) (release func(), ok bool) {
 	}, true
 }
 
-// failWaiting answers those that wait for a commit.
+// failWaiting fails the snapshot requests that wait for a commit.
 func (s *snapshotter) failWaiting(err error) {
 	for _, w := range s.waiting {
 		w.fail(err)
@@ -112,7 +116,7 @@ func (s *snapshotter) failWaiting(err error) {
 	s.waiting = nil
 }
 
-// stop ends all snapshots but those that a job has, or that have been copied.
+// stop fails all snapshots, except those that a job is working on and those that have already been copied.
 func (s *snapshotter) stop() {
 	s.failWaiting(actors.ErrStopped)
 	for _, j := range s.pinning {
@@ -135,7 +139,7 @@ func (s *snapshotter) advance() {
 	}
 }
 
-// startCopy starts the first copy that is due and fits.
+// startCopy starts copying the first snapshot whose copy is due and fits on the disk, unless a copy is running.
 func (s *snapshotter) startCopy() {
 	now, sizes, belowQuota := s.self.Now(), s.cfg.File.Sizes(), int64(math.MaxInt64)
 	for _, j := range s.pinning {
@@ -170,7 +174,7 @@ func (s *snapshotter) startCopy() {
 
 // open opens the transaction of a snapshot and queues its copy. A streamed snapshot is delivered at once.
 func (s *snapshotter) open(w waitingSnapshot) error {
-	view, err := s.cfg.File.View() // its own: a large database may take longer than viewAgeMax
+	view, err := s.cfg.File.View() // a separate view, because a large database may take longer than viewAgeMax
 	if err != nil {
 		return err
 	}
@@ -194,7 +198,8 @@ func (s *snapshotter) open(w waitingSnapshot) error {
 	return nil
 }
 
-// onClose returns what ends a snapshot's bookkeeping. Any goroutine may call that.
+// onClose returns the function that records a snapshot's duration and releases its slot. Any goroutine may call that
+// function.
 func (s *snapshotter) onClose(w waitingSnapshot) func() {
 	now, duration := s.self.Now, s.metrics.snapshot
 	return func() {
@@ -203,7 +208,7 @@ func (s *snapshotter) onClose(w waitingSnapshot) func() {
 	}
 }
 
-// detach follows a replacement of the database: the open snapshots go on reading the old one.
+// detach records that the database has been replaced. The open snapshots keep reading the old database.
 func (s *snapshotter) detach() {
 	for _, j := range s.pinning {
 		j.replaced = true

@@ -7,17 +7,18 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// compactionHash is what is needed to compute the hash of a compaction after its deletions.
+// compactionHash holds what is needed to compute the hash of a compaction after its records have been deleted.
 //
-// etcd computes that hash while it walks the whole file. It covers the records that the compaction keeps and those that
-// it deletes above the previous compact revision. The former stay in the file until the next compaction deletes, and of
-// the latter a CRC needs only their own CRC and length. So the walk can wait until somebody asks.
+// etcd computes that hash during the compaction, while it walks the whole file. The hash covers the records that the
+// compaction keeps, and the records above the previous compact revision that it deletes. The kept records stay in the
+// file until the next compaction. For the deleted records, a CRC needs only their own CRC and length, which are
+// stored here. So the walk can be put off until somebody requests the hash.
 type compactionHash struct {
 	revision, previous proto.Revision
 	deleted            []deletedRun // ascending
 }
 
-// deletedRun stands for deleted records that were next to each other in the file.
+// deletedRun is the CRC and the total size of deleted records that were adjacent in the file.
 type deletedRun struct {
 	first     proto.Version
 	sum, size uint32
@@ -31,7 +32,7 @@ func (r *deletedRun) add(v proto.Version, key, value []byte) {
 	r.size += uint32(len(key) + len(value))
 }
 
-// compute reads a view that has all deletions of this compaction and none of a later one.
+// compute returns the compaction's hash. view must contain all deletions of this compaction, and none of a later one.
 func (c *compactionHash) compute(view dbfile.FileView) (HashResult, error) {
 	sum, deleted := newRunningCRC(emptyKeyHash), c.deleted
 	addDeletedBefore := func(v proto.Version) {
@@ -47,8 +48,8 @@ func (c *compactionHash) compute(view dbfile.FileView) (HashResult, error) {
 	return HashResult{Hash: sum.value(), CompactRevision: c.previous, HashRevision: c.revision}, err
 }
 
-// concatCRC returns the CRC32-C of two strings in a row from their CRCs and the length of the second. Appending n bytes
-// multiplies the first CRC by x^(8n) modulo the polynomial.
+// concatCRC returns the CRC32-C of the concatenation of two byte strings, given their CRCs and the length of the
+// second. Appending n bytes multiplies the first CRC by x^(8n) modulo the polynomial.
 func concatCRC(first, second, secondBytes uint32) uint32 {
 	for bit := 0; secondBytes != 0; bit, secondBytes = bit+1, secondBytes>>1 {
 		if secondBytes&1 != 0 {
@@ -67,7 +68,7 @@ var crcShifts = func() (shifts [32]uint32) {
 	return shifts
 }()
 
-// multiplyCRC multiplies two polynomials modulo Castagnoli's.
+// multiplyCRC multiplies two polynomials modulo the Castagnoli polynomial.
 func multiplyCRC(a, b uint32) (product uint32) {
 	for ; a != 0; a <<= 1 {
 		product ^= b * (a >> 31)

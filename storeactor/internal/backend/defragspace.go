@@ -8,12 +8,15 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// errLittleSpace ends a round of a defragmentation early, because checkpoints and the copy might not both fit. The next
-// round is the last, so the checkpoints wait, as all writes do in etcd. No caller sees it.
+// errLittleSpace ends a copying round of a defragmentation early, because the disk might not hold both the copy and
+// further checkpoints. The next round is then the last, during which checkpoints wait, as all writes do during etcd's
+// defragmentation. No caller sees this error.
 var errLittleSpace = errors.New("storeactor: little space is left beside the copy")
 
-// checkCopyFits refuses a defragmentation whose records alone exceed the disk space. The size in use cannot decide
-// that, because a compaction may have left its pages mostly empty. Where the file system compresses, only trying can.
+// checkCopyFits returns an error if the records alone would exceed the free disk space, so that a defragmentation
+// cannot succeed. The database's size in use is not enough to decide that, because a compaction may have left its
+// pages mostly empty. On a file system that may compress, the check always passes, because only an attempt can show
+// whether the copy fits.
 func checkCopyFits(file dbfile.File, view dbfile.FileView, rest func() error) error {
 	space := dbfile.DiskOf(file).DiskObtainable
 	if space() >= file.Sizes().InUse || dbfile.DiskOf(file).MayCompress() {

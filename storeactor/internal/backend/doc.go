@@ -1,7 +1,8 @@
-// Package backend is the actor that owns the database. It commits the store's writes once the log has confirmed them,
-// deletes what a compaction dropped, hashes, defragments, and makes and installs snapshots.
+// Package backend is the actor that owns the database file. It commits the store's writes once the raft log has
+// confirmed that they are durable. It also deletes the records that a compaction has removed, computes hashes,
+// defragments, and makes and installs snapshots.
 //
-// The store reaches it through a Client and gets its reports as a StoreMessage; protocol.go has both directions. The
-// decisions are made by three pure cores: checkpointer, deletion and copier. backend.go has the turn, and
-// jobs.go the work that runs beside it.
+// The store sends to the backend through a Client, and gets the backend's reports as StoreMessage values. protocol.go
+// has the messages of both directions. The decisions are made by three types that do no I/O: checkpointer, deletion
+// and copier. backend.go has the actor's message handling, and jobs.go the work that runs in the background.
 package backend

@@ -11,12 +11,13 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// unblockCompaction lets a compaction free pages on a full disk.
+// unblockCompaction lets a compaction free pages while the disk is full.
 //
-// A compaction may delete nothing until the database holds every entry up to its own: a start replays the later ones,
-// and must find the keys that they saw. But those entries are what does not fit. So their commit leaves out the values
-// that the compaction is going to delete, and gets the reserve for the rest. Writes stay refused until the compaction
-// ends, or they would take that space.
+// A compaction may delete nothing until the database holds every entry up to the compaction's own entry. That is
+// because a start replays the entries that the database lacks, and those entries must find the keys that they saw the
+// first time. But on a full disk, these very entries do not fit. So their commit leaves out the values that the
+// compaction is going to delete, and may use the reserved disk space for the rest. Client writes stay rejected until
+// the compaction ends, because they would take that space.
 func (f *diskFull) unblockCompaction() {
 	if f.stuck == nil || f.b.defrag.holdsCommits() {
 		return
@@ -32,8 +33,9 @@ func (f *diskFull) unblockCompaction() {
 	}
 }
 
-// takeCompaction extends a stuck checkpoint to the last compaction entry, once the WAL has confirmed that, and drops
-// the values that it makes obsolete. It reports whether it did.
+// takeCompaction extends the checkpoint that waits for disk space up to the last compaction entry, and drops the
+// values from it that this compaction makes obsolete. It first asks the WAL to confirm that entry. It reports whether
+// it has changed the checkpoint.
 func (f *diskFull) takeCompaction() bool {
 	plan, at := f.stuck.plan, f.b.core.compactionAt
 	if plan == nil || at <= max(f.b.filed.index, plan.compactionAt) {
@@ -57,8 +59,9 @@ func (f *diskFull) takeCompaction() bool {
 	return true
 }
 
-// mayDelete reports whether the next commit of a compaction may be made. It passes a stuck checkpoint if the database
-// holds its revision, because it may free the pages that the checkpoint needs.
+// mayDelete reports whether the next batch of d's deletions may be committed now. The batch may overtake a checkpoint
+// that waits for disk space, because it may free the pages that the checkpoint needs. That is allowed only if the
+// database already records the compaction as scheduled.
 func (f *diskFull) mayDelete(d *deletion) bool {
 	switch {
 	case f.b.defrag.holdsCommits() || f.b.viewEnded():
@@ -73,7 +76,8 @@ func (f *diskFull) mayDelete(d *deletion) bool {
 	return stored.Scheduled >= d.request.Revision
 }
 
-// tryDeletion makes a commit of a compaction. One that passes a stuck checkpoint and fails is made again later.
+// tryDeletion commits one batch of a compaction's deletions. If a checkpoint is waiting for disk space and this
+// commit fails too, a timer retries the batch.
 func (f *diskFull) tryDeletion(c *fileCommit) {
 	if f.stuck == nil {
 		f.try(c)
@@ -82,14 +86,16 @@ func (f *diskFull) tryDeletion(c *fileCommit) {
 	}
 }
 
-// releasePending makes an empty commit, after which bbolt can reuse the pages that the last one freed.
+// releasePending makes an empty commit, after which bbolt can reuse the pages that the previous commit freed. It does
+// so only while a compaction is using the reserved disk space.
 func (f *diskFull) releasePending() {
 	if f.reserveReleased && f.cfg.File.Sizes().Pending > 0 {
 		f.attempt(&fileCommit{write: func(dbfile.FileWrite) {}, done: func() { f.b.tellStore() }})
 	}
 }
 
-// compactionEnded takes the reserve again, and has the stuck commit retried.
+// compactionEnded reserves the disk space again that was released for the compaction, and triggers a retry of the
+// commit that waits for disk space.
 func (f *diskFull) compactionEnded() {
 	if !f.reserveReleased {
 		return
@@ -114,8 +120,9 @@ func scheduledIn(batch []proto.BucketWrite) (revision proto.Revision, found bool
 	return revision, found
 }
 
-// dropCompactedValues empties the values that the plan's last compaction removes, as far as the plan itself shows that.
-// Nobody can read them once it is committed. The records stay, because a start counts a key's versions from them.
+// dropCompactedValues empties the values in the plan that the plan's last compaction will remove. It considers only
+// values whose key changes again within the plan. Nobody can read those values once the plan is committed. The
+// records themselves stay, because a start counts a key's versions from them.
 func (p *checkpointPlan) dropCompactedValues() (compacted proto.Revision, dropped bool) {
 	for _, w := range p.writes {
 		if revision, found := scheduledIn(w.Batch); found {

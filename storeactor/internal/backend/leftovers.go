@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// RemoveLeftovers removes from the directory of the file what a crash has left there: half-received snapshots (tmp*)
-// and half-made copies of a defragmentation (db.tmp*). It gives the names removed. Only the process that holds the lock
-// of the file may call it.
+// RemoveLeftovers removes the files that a crash has left in the database's directory: partly received snapshots
+// (tmp*) and unfinished copies from a defragmentation (db.tmp*). It returns the names of the removed files. Only the
+// process that holds the database's lock may call it.
 func RemoveLeftovers(directory string) (removed []string, err error) {
 	entries, err := os.ReadDir(directory)
 	if err != nil {

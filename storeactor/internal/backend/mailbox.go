@@ -2,12 +2,13 @@ package backend
 
 import "troupe/actors"
 
-// mailboxPolicy bounds the Normal lane by the store's credit, which is what limits it in practice.
+// mailboxPolicy returns the policy of the backend's mailbox. The Normal lane is bounded by credit, the number of
+// bytes that the store may have sent without their being committed. In practice, that credit is what limits the lane.
 //
-// The store may rightly exceed that credit: the batch that uses it up can be of any size, since a deletion counts for
-// all its keys, and on a full disk the store executes DiskFullBytesExtra more. Such writes must not be refused, nor the
-// requests behind them. So the lane counts only bytes that the credit covered. It then fills only if the store ignores
-// its credit, which is a broken invariant.
+// The store may legitimately exceed its credit in two cases. The batch that uses up the credit can be of any size,
+// because a deletion counts for all its keys. And on a full disk, the store executes DiskFullBytesExtra more. Neither
+// such writes nor the requests after them may be rejected. So the lane counts only the bytes that the credit covered
+// (see Excess). The lane then fills only if the store ignores its credit, which is a broken invariant.
 func mailboxPolicy(credit int64) actors.Policy[backendMessage] {
 	control := actors.Bound{Messages: backendControlMax, Bytes: backendTurnBytesMax}
 	return actors.Lanes(
@@ -17,16 +18,17 @@ func mailboxPolicy(credit int64) actors.Policy[backendMessage] {
 			actors.Bound{Messages: backendTurnMessagesMax, Bytes: backendTurnBytesMax}))
 }
 
-// Excess returns how many of a write's bytes the credit does not cover. outstanding includes the write. The credit's
-// last byte counts as not covered, because a lane that reaches its bound is reported as refusing its senders.
+// Excess returns how many of a write's bytes exceed the store's credit. outstanding is the total of uncommitted
+// bytes, including this write. The credit's last byte counts as excess, because a mailbox lane that reaches its bound
+// exactly is reported as rejecting its senders.
 func Excess(bytes int, outstanding, credit int64) int {
 	return int(min(max(outstanding-(credit-1), 0), int64(bytes)))
 }
 
-// Size is what the write counts for in the backend's mailbox.
+// Size implements actors.Sized. It counts only the bytes of the write that the store's credit covers.
 func (w *Write) Size() int { return w.Bytes - w.Excess }
 
-// Size implements actors.Sized. Requests take no credit, so only their number is bounded.
+// Size implements actors.Sized. Requests do not count against the store's credit, so only their number is bounded.
 func (*HashRequest) Size() int { return 0 }
 
 // Size implements actors.Sized.

@@ -8,10 +8,10 @@ import (
 	"troupe/storeactor/internal/dbread"
 )
 
-// PeerSnapshot is the database for a follower: raw bbolt pages, without the checksum that ends a backup. The caller
-// closes it.
+// PeerSnapshot is a copy of the database for a follower: raw bbolt pages, without the checksum that ends a backup.
+// The caller must close it.
 type PeerSnapshot struct {
-	// Info was read in the transaction that is sent.
+	// Info was read in the same transaction as the pages that are sent.
 	Info dbread.SnapshotInfo
 	// Size is the length in bytes.
 	Size int64
@@ -20,7 +20,8 @@ type PeerSnapshot struct {
 	copied *Snapshot
 }
 
-// NewPeerSnapshot takes over a snapshot that was made for a peer. The cluster ID is that of m, which may be nil.
+// NewPeerSnapshot takes ownership of a snapshot that was made for a peer. If m is not nil, its cluster ID is copied
+// into Info.
 func NewPeerSnapshot(s *Snapshot, m *proto.Membership) *PeerSnapshot {
 	if m != nil {
 		s.info.Membership.ClusterID = m.ClusterID
@@ -28,8 +29,8 @@ func NewPeerSnapshot(s *Snapshot, m *proto.Membership) *PeerSnapshot {
 	return &PeerSnapshot{Info: s.info, Size: s.size, reader: io.NewSectionReader(s, 0, s.size), copied: s}
 }
 
-// Read implements io.Reader. It releases the snapshot at the end, so that nothing is held while the follower checks
-// it.
+// Read implements io.Reader. It closes the snapshot at the end of the data, so that no resources are held while the
+// follower checks what it has received.
 func (s *PeerSnapshot) Read(b []byte) (int, error) {
 	n, err := s.reader.Read(b)
 	if errors.Is(err, io.EOF) {

@@ -13,11 +13,12 @@ import (
 const (
 	// scrubInterval is the time from one full check of the database to the next.
 	scrubInterval = 24 * time.Hour
-	// scrubRetry is the time after a scrub that has neither passed nor found damage.
+	// scrubRetry is the time until the next scrub, after a scrub that has neither passed nor halted the backend.
 	scrubRetry = time.Hour
-	// scrubRest is how many times longer a scrub pauses than it reads. It always pauses, since nobody waits for it.
+	// scrubRest is the length of a scrub's pauses, as a multiple of the time that it has read. A scrub pauses even on an
+	// idle member, because nobody waits for it.
 	scrubRest = 4
-	// scrubPauseMax keeps a scrub on a slow disk from showing as stuck.
+	// scrubPauseMax bounds a pause, so that a scrub on a slow disk is not reported as a stuck job.
 	scrubPauseMax = 10 * time.Second
 )
 
@@ -30,14 +31,14 @@ type scrubEnded struct{ err error }
 func (scrubDue) backendMessage()   {}
 func (scrubEnded) backendMessage() {}
 
-// scrubber checks the whole database once a day, so that damage to data which nobody reads is found while other members
-// still have it.
+// scrubber checks the whole database against its checksums once a day. That finds corruption in data that nobody
+// reads, while other members still have an intact copy.
 type scrubber struct {
 	part
 	began time.Time
 }
 
-// passed records a full check, and plans the next.
+// passed records a successful check of the whole database, and schedules the next check.
 func (s *scrubber) passed() {
 	if _, ok := s.cfg.File.(dbfile.Checksummed); ok {
 		s.metrics.lastCheck.Set(float64(s.self.Now().Unix()))
@@ -45,7 +46,8 @@ func (s *scrubber) passed() {
 	}
 }
 
-// start runs the job. It only reads through views, which closing the database ends, so a stop need not wait for it.
+// start starts the scrub job. The job reads only through views, which are revoked when the database is closed, so a
+// stop need not wait for the job.
 func (s *scrubber) start() {
 	s.began = s.self.Now()
 	env := s.environment
@@ -60,7 +62,8 @@ func (s *scrubber) start() {
 	}})
 }
 
-// ended takes the job's report. Damage does not arrive here, because it halts the backend.
+// ended handles the result of the scrub job. A result of corruption does not arrive here, because corruption halts
+// the backend first.
 func (s *scrubber) ended(m scrubEnded) {
 	switch {
 	case m.err == nil:
@@ -68,7 +71,8 @@ func (s *scrubber) ended(m scrubEnded) {
 		s.passed()
 		return
 	case errors.Is(m.err, dbfile.ErrOnlyCached):
-		// A stop would not help: the next start would read the cache too, and a reboot would lose the only good copy.
+		// Only the page cache still has intact data. Stopping would not help: the next start would read the cache too, and
+		// a reboot would lose the only good copy.
 		s.cfg.Logger.Error().Err(m.err).
 			Msg("the disk is failing; defragmenting to write the database anew from the page cache; replace the disk")
 		if finding, found := proto.FindingOf(m.err); found && s.cfg.Found != nil {

@@ -10,7 +10,7 @@ import (
 	"troupe/storeactor/internal/mvcc"
 )
 
-// extendWaiting answers the snapshots that wait for a commit which found the disk full.
+// extendWaiting serves the snapshot requests that wait for a commit that has failed because the disk is full.
 func (s *snapshotter) extendWaiting() {
 	for _, w := range s.waiting {
 		s.extend(w)
@@ -18,8 +18,10 @@ func (s *snapshotter) extendWaiting() {
 	s.waiting = nil
 }
 
-// extend answers a snapshot whose writes wait for a full disk. A job adds them to the database's image
-// in memory. The WAL need not confirm them: they are committed entries, and this member never starts from the result.
+// extend serves a snapshot request whose preceding writes cannot be committed because the disk is full. A job adds
+// those writes to the snapshot's image in memory. The WAL need not confirm the writes first, because they are
+// committed raft entries, and this member never starts from the result. Only a request with Download set is served,
+// and any other fails with ErrDiskFull.
 func (s *snapshotter) extend(w waitingSnapshot) {
 	view, err := s.cfg.File.View()
 	if err != nil { // a shutdown that timed out has closed the database
@@ -50,10 +52,11 @@ func (s *snapshotter) extend(w waitingSnapshot) {
 	})
 }
 
-// backlog returns what one commit of all admitted writes would write. A commit is stuck.
+// backlog returns the records that a single commit of all accepted but uncommitted writes would write. f.stuck must
+// not be nil.
 func (f *diskFull) backlog() (writes []proto.BucketWrite) {
 	plan := f.stuck.plan
-	if core := f.b.core; len(core.waiting) > 0 { // a copy, so nothing counts as taken
+	if core := f.b.core; len(core.waiting) > 0 { // a copy, so takeThrough leaves f.b.core unchanged
 		plan = plan.then(core.takeThrough(core.last()))
 	}
 	if plan == nil {

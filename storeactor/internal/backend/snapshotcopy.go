@@ -9,10 +9,12 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// snapshotJob watches a snapshot that holds a read transaction, and moves it to a temporary file if that pays.
+// snapshotJob tracks a snapshot that holds a read transaction, and copies the snapshot to a temporary file if that is
+// worth the cost.
 //
-// While the transaction is open, no page that a commit frees is reused, so the database grows, as etcd's does. A copy
-// ends that, but takes the database's size at once. Under light writes it would cost far more than it saves.
+// While the transaction is open, bbolt reuses no page that a commit frees, so the database grows, as etcd's does. A
+// copy ends the transaction, but needs as much disk space as the database at once. Under a light write load, the copy
+// would cost far more space than it saves.
 type snapshotJob struct {
 	request  *SnapshotFile
 	snapshot *Snapshot
@@ -20,11 +22,13 @@ type snapshotJob struct {
 	opened   time.Time
 	// pinned is how much the transaction has made the database grow.
 	pinned int64
-	// replaced says that the transaction reads a database that has been replaced, and so no longer grows.
+	// replaced means that the transaction reads a database file that has been replaced, and that therefore does not
+	// grow.
 	replaced bool
 }
 
-// measure updates pinned. Growth counts only as far as freed pages wait for a reader: the rest is new data.
+// measure updates j.pinned. The database's growth counts only up to the size of the freed pages that wait for a
+// reader, because any further growth is new data.
 func (j *snapshotJob) measure(sizes dbfile.FileSizes) {
 	j.pinned = min(sizes.Pending, sizes.Total-j.snapshot.size)
 	if j.replaced {
@@ -35,7 +39,8 @@ func (j *snapshotJob) measure(sizes dbfile.FileSizes) {
 	}
 }
 
-// due reports whether the copy should be made. belowQuota is how much the database may still grow.
+// due reports whether the snapshot should be copied now. belowQuota is how much the database may still grow before it
+// reaches the quota.
 func (j *snapshotJob) due(now time.Time, belowQuota int64) bool {
 	if !j.request.Streamed {
 		return true
@@ -45,13 +50,14 @@ func (j *snapshotJob) due(now time.Time, belowQuota int64) bool {
 	if j.pinned < snapshotPinnedMin || read > (now.Sub(j.opened)-snapshotGrace).Seconds()*snapshotRateMin {
 		return false
 	}
-	// The transaction has cost as much as a copy, and at the same rates the unread part will cost that again.
+	// A copy is cheaper if the transaction has already cost as much space as a copy would, and if at the same rates the
+	// unread part will cost that much again.
 	cheaper := j.pinned >= j.snapshot.size && float64(j.pinned)*(size-read) >= size*read
 	return cheaper || j.pinned >= belowQuota
 }
 
-// fits reports whether so many more bytes of the copy leave enough space for writes. Only a streamed snapshot can do
-// without its copy.
+// fits reports whether the disk still has enough space for writes after the copy has grown by the given bytes. It is
+// always true for a snapshot that is not streamed, because such a snapshot cannot be served without its copy.
 func (j *snapshotJob) fits(file dbfile.File, bytes int64) bool {
 	return !j.request.Streamed || dbfile.DiskOf(file).DiskFree()-bytes >= dbfile.HeadroomBytes
 }
@@ -67,7 +73,8 @@ func (j *snapshotJob) copy(file dbfile.File, pace func() error) error {
 	return j.snapshot.switchTo(scratch)
 }
 
-// write syncs and pauses between batches, so that the WAL gets its turn at the disk.
+// write copies the snapshot's image to the temporary file. It syncs and pauses between batches, so that the WAL gets
+// its share of the disk.
 func (j *snapshotJob) write(file dbfile.File, to dbfile.Scratch, pace func() error) error {
 	for left := j.snapshot.size; !j.request.abandoned(); {
 		if !j.fits(file, left) {
@@ -88,11 +95,12 @@ func (j *snapshotJob) write(file dbfile.File, to dbfile.Scratch, pace func() err
 	return errSnapshotAbandoned
 }
 
-// finish answers the caller who waits for the copy, or ends a streamed snapshot with the error.
+// finish delivers the copied snapshot, or the error, to a caller that waits for the copy. A streamed snapshot has
+// already been delivered, so an error makes its reads fail instead.
 func (j *snapshotJob) finish(err error) {
 	switch {
 	case err != nil && j.request.Streamed:
-		_ = j.snapshot.fail(fmt.Errorf("snapshot: %w", err)) // it has no file to close
+		_ = j.snapshot.fail(fmt.Errorf("snapshot: %w", err)) // the snapshot has no temporary file to close
 	case err != nil:
 		j.request.Abort(errors.Join(fmt.Errorf("snapshot: %w", err), j.snapshot.Close()))
 	case !j.request.Streamed:
