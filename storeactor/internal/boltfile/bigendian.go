@@ -2,6 +2,7 @@
 
 package boltfile
 
-// bbolt writes its pages in the machine's byte order, and this package reads them as little-endian. On these machines
-// it would call every sound database damaged, so the build fails here, with this text in the compiler's error.
+// bbolt writes its pages in the machine's byte order, and this package reads them as little-endian. On a big-endian
+// machine it would report every intact database as corrupt. So the build fails here, with this text in the compiler's
+// error.
 const _ int = "troupe does not run on big-endian machines"

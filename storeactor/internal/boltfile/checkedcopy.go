@@ -11,23 +11,25 @@ func (v *view) Checked(image io.ReaderAt, size int64) io.ReaderAt {
 	return &checkedCopy{of: v.of, image: image, size: size, manifest: v.manifest}
 }
 
-// checkedCopy checks the leaves of the key bucket right behind its reader, while they are cached. A check before the
-// copy would miss damage that happens during it. One after the copy would read a large database twice, and keep the
-// receiver waiting until it times out.
+// checkedCopy reads a database image, and checks each leaf page of the key bucket right after the caller has read it,
+// while the page is still cached. A check before the copy would miss corruption that happens during the copy. A check
+// after the copy would read a large database twice, and keep the receiver waiting until it times out.
 //
 // checkedCopy also returns zeros for free pages, which still contain values that were deleted and compacted. Only the
-// checked walk decides what is free. A page that no branch names may be an overflow page of a leaf, but an overflow
-// page always follows its leaf, and every leaf before the end of a read has been checked by then. Damage can hide a
-// live page from the walk, but then the sums differ, and the copy fails before its last byte.
+// checked walk decides which pages are free, and that is safe in two doubtful cases:
+//   - A page to which no branch points may be an overflow page of a leaf. But an overflow page always follows its
+//     leaf, and every leaf before the end of a read has been checked by then.
+//   - Corruption can hide a live page from the walk. But then the checksums differ, and the copy fails before its
+//     last byte.
 type checkedCopy struct {
 	of       *File
 	image    io.ReaderAt
 	size     int64
-	manifest *manifest // the view's
+	manifest *manifest // the manifest of the view that is copied
 
 	mu     sync.Mutex
 	walk   *walk     // nil before the first read
-	leaves []pageRef // still to be checked, in the order of the file
+	leaves []pageRef // key bucket leaves still to be checked, in file order
 	err    error
 }
 
@@ -62,7 +64,8 @@ func (c *checkedCopy) zeroFreePages(b []byte, offset int64) {
 	}
 }
 
-// check repeats its first error, because a walk cannot resume after one.
+// check checks the pages before the offset end. After an error, it returns that error on every call, because a walk
+// cannot resume.
 func (c *checkedCopy) check(end int64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -93,7 +96,8 @@ func (c *checkedCopy) checkThrough(end int64) error {
 		return nil
 	}
 	c.leaves = nil
-	// The other pages were checked before the reader got them. They are few, so they are checked once more.
+	// All pages but the key bucket's leaves were checked before the caller read them, and may have become corrupt since.
+	// They are few, so check them again.
 	again, _, err := c.checkAllButLeaves()
 	if err != nil {
 		return err
@@ -107,7 +111,7 @@ func (c *checkedCopy) checkThrough(end int64) error {
 	return again.checkSeal()
 }
 
-// checkAllButLeaves walks the image, and returns the leaves of the key bucket unread.
+// checkAllButLeaves walks and checks the image, except for the leaves of the key bucket, which it returns unread.
 func (c *checkedCopy) checkAllButLeaves() (w *walk, leaves []pageRef, err error) {
 	w, err = walkOf(c.image, c.size, nil)
 	if err != nil {

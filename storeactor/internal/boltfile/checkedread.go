@@ -5,10 +5,12 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// checkLookup compares the result of a lookup with the manifest. A nil value is none.
+// checkLookup verifies the result of a lookup against the checksums in the manifest. A nil value means that the key
+// was not found.
 func (v *view) checkLookup(bucket int, key, value []byte) error {
 	if bucket != keyBucket {
-		// Only the whole bucket has a checksum. Lookups are rare, and in buckets with a few records.
+		// Outside the key bucket, only a whole bucket has a checksum. Checking all of it is affordable, because such
+		// lookups are rare and the buckets have few records.
 		return v.checkBucket(bucket)
 	}
 	position, ok := checksum.PositionOf(key)
@@ -44,8 +46,9 @@ func (v *view) checkBucket(bucket int) error {
 	return v.scan(bucket, nil, nil, func(_, _ []byte) bool { return true })
 }
 
-// scanCheck compares a scan with the manifest. In the key bucket it checks each record before the caller sees it, and
-// that none is skipped. Another bucket is checked at the end, if all of it was read.
+// scanCheck verifies a scan against the checksums in the manifest. In the key bucket, it checks each record before
+// the caller sees it, and checks that no record is skipped. Any other bucket is checked at the end of the scan, and
+// only if the scan covered the whole bucket.
 type scanCheck struct {
 	bucket int
 

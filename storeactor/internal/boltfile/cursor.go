@@ -11,11 +11,12 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// bbolt follows a branch page to whatever page it names. A stale branch page can name one of its own ancestors, and has
-// a valid header all the same. bbolt's search then overflows the stack, and its scan uses up all memory. Go can recover
-// from neither. So reads use the cursor of this file, which notices that, and a write lets it walk the path first.
+// bbolt follows a branch page to whatever page it points to. A stale branch page can point to one of its own
+// ancestors, and still have a valid header. bbolt's search then overflows the stack, and its scan uses up all memory.
+// Go can recover from neither. So reads use the cursor in this file, which detects such a cycle. Before a write, this
+// cursor walks the path that bbolt will take.
 
-// tree is the committed pages of one bucket, or of the root that holds the buckets.
+// tree is the B+tree of one bucket, or of the root that holds the buckets, as of the last commit.
 type tree struct {
 	// mapped are the pages of the transaction, in bbolt's mapping.
 	mapped   []byte
@@ -25,7 +26,8 @@ type tree struct {
 	inline []byte
 }
 
-// rootOf returns the root of a transaction that has not written yet. It is valid until that commits or ends.
+// rootOf returns the root tree of a transaction that has not written yet. The result is valid until the transaction
+// commits or ends.
 func rootOf(tx *bbolt.Tx) tree {
 	info := tx.DB().Info()
 	start := *(**byte)(unsafe.Pointer(&info.Data)) // the mapping is not Go's memory, and never moves under a transaction
@@ -33,7 +35,7 @@ func rootOf(tx *bbolt.Tx) tree {
 		root: uint64(tx.Cursor().Bucket().Root())}
 }
 
-// openBuckets returns the buckets of a transaction, each with its tree. A missing one is nil.
+// openBuckets returns the buckets of a transaction, each with its tree. A missing bucket is nil.
 func openBuckets(tx *bbolt.Tx) (buckets [bucketCount]*bbolt.Bucket, trees [bucketCount]tree, _ error) {
 	root := rootOf(tx)
 	for i, name := range dbfile.Buckets {
@@ -88,7 +90,8 @@ func (t *tree) page(id uint64) (p mappedPage, _ error) {
 	return p, nil
 }
 
-// record returns an element of a leaf. The key is nil if it lies outside the file.
+// record returns the key and value of element i of a leaf. The key is nil if the record extends beyond the end of the
+// file.
 func (p *mappedPage) record(i int) (key, value []byte) {
 	e := p.bytes[boltPageHeader+i*boltElementSize:]
 	keyAt := uint64(binary.LittleEndian.Uint32(e[4:]))
@@ -100,8 +103,9 @@ func (p *mappedPage) record(i int) (key, value []byte) {
 	return e[keyAt:valueAt:valueAt], e[valueAt:end:end]
 }
 
-// search returns the element of a leaf that has the key or the next one, or that of a branch whose child may have it.
-// It takes the same steps as bbolt, so the two agree on a page whose keys are out of order.
+// search returns the index of an element. In a leaf, that is the first element at or after key. In a branch, it is
+// the element whose child may contain key. search takes the same steps as bbolt does, so that the two agree even on a
+// page whose keys are out of order.
 func (p *mappedPage) search(key []byte) (int, error) {
 	keyField := 4 // a leaf's element begins with flags
 	if p.branch {
@@ -161,7 +165,7 @@ type cursor struct {
 	tree *tree
 	// path has the position in each page from the root down to the leaf.
 	path []cursorStep
-	// err has ended the records early.
+	// err is the error that has ended the iteration early, if any.
 	err error
 }
 
@@ -170,7 +174,7 @@ type cursorStep struct {
 	at int
 }
 
-// seek returns the first record at or after a key. A nil key is the end.
+// seek returns the first record at or after the key from. It returns a nil key if there is none, or after an error.
 func (c *cursor) seek(from []byte) (key, value []byte) {
 	c.path = c.path[:0]
 	c.err = c.descend(c.tree.root, from)
@@ -186,7 +190,7 @@ func (c *cursor) next() (key, value []byte) {
 // leaf returns the page of the record that was returned last.
 func (c *cursor) leaf() uint64 { return c.path[len(c.path)-1].id }
 
-// descend extends the path from a page down to a leaf, towards a key.
+// descend extends the path from the page id down to the leaf that may contain key.
 func (c *cursor) descend(id uint64, key []byte) error {
 	for {
 		for i := range c.path {
@@ -212,7 +216,8 @@ func (c *cursor) descend(id uint64, key []byte) error {
 	}
 }
 
-// current returns the record at the position. At the end of a page it moves on to the next leaf.
+// current returns the record at the cursor's position. If the position is at the end of a page, it first moves on to
+// the next leaf.
 func (c *cursor) current() (key, value []byte) {
 	for c.err == nil && len(c.path) > 0 {
 		switch step := &c.path[len(c.path)-1]; {

@@ -13,7 +13,7 @@ import (
 
 var _ dbfile.Checksummed = (*File)(nil)
 
-// damageLatch keeps the first damage or failed read of an open database.
+// damageLatch holds the first error of an open database that means corruption or a failed read.
 type damageLatch struct {
 	first  atomic.Pointer[error]
 	notify atomic.Pointer[func(error)]
@@ -30,12 +30,13 @@ func (f *File) Damage() error {
 // OnDamage implements dbfile.Checksummed.
 func (f *File) OnDamage(found func(error)) { f.damage.notify.Store(&found) }
 
-// noteDamage passes an error on. If that is damage or a failed read, the database fails from now on.
+// noteDamage returns err unchanged, unless err means corruption or a failed read. In that case it records the first
+// such error and returns that, and every later access to the database fails with it.
 func (f *File) noteDamage(err error) error {
 	if !errors.Is(err, dbfile.ErrDamaged) && !errors.Is(err, dbfile.ErrUnreadable) {
 		return err
 	}
-	// Under the lock, no commit can begin that the evidence does not know.
+	// Hold the lock, so that no commit can begin that the evidence from describeDamage does not cover.
 	f.txs.Lock()
 	first := f.Damage() == nil
 	if first {
@@ -48,7 +49,8 @@ func (f *File) noteDamage(err error) error {
 	return f.Damage()
 }
 
-// describeDamage adds the finding. One that the error has already is about another file, and stays in force.
+// describeDamage adds the path, a proto.Finding and the evidence to err. If err already has a finding, that finding
+// is about another file, and is kept.
 func (f *File) describeDamage(err error) error {
 	err = fmt.Errorf("%s: %w", f.path, f.named(err))
 	_, elsewhere := proto.FindingOf(err)
@@ -62,7 +64,8 @@ func (f *File) describeDamage(err error) error {
 	return dbfile.WithFinding(f.path, err)
 }
 
-// guard runs code that touches the mapped pages of a generation, and notes the damage that it finds.
+// guard runs access, which touches the mapped pages of g. It turns a fault or a panic of bbolt into an error, and
+// records any corruption with noteDamage.
 func (f *File) guard(g *generation, access func() error) error {
 	if err := f.Damage(); err != nil {
 		return err
@@ -70,10 +73,10 @@ func (f *File) guard(g *generation, access func() error) error {
 	return f.noteDamage(catchFaults(access, g.explainFault))
 }
 
-// begin opens a transaction. Without a valid meta page bbolt would panic while it holds its locks, after which the
-// database could not even be closed.
+// begin opens a transaction, after checking that a meta page is valid. Without a valid meta page, bbolt would panic
+// while it holds its locks, after which the database could not even be closed.
 func (g *generation) begin(writable bool) (*bbolt.Tx, error) {
-	// A commit may be writing the first page, and the next one the second.
+	// A concurrent commit may be writing the first meta page, and the next commit the second. So try the first again.
 	for _, offset := range [...]int64{0, g.pageSize, 0} {
 		_, valid, err := readBoltMeta(g.file, offset)
 		if err != nil {

@@ -8,23 +8,27 @@ import (
 
 // deleter speeds up a transaction that only deletes records of one bucket, in ascending order, as a compaction does.
 //
-// A deletion normally takes two searches from the root: ours, which checks the path, and bbolt's. Old versions mostly
-// lie side by side, so the deleter keeps both cursors, and moves them to the next record. As always, ours goes first,
-// and bbolt's must not enter a page that ours has not checked.
+// A deletion normally takes two searches from the root: one with this package's cursor, which checks the path, and
+// one with bbolt's cursor. Old versions mostly lie side by side, so the deleter keeps both cursors, and just moves
+// them to the next record. This package's cursor always moves first, because bbolt's cursor must not enter an
+// unchecked page.
 type deleter struct {
 	ours   cursor
 	theirs *bbolt.Cursor
 	// last is the key that was deleted last, and leaf its page.
 	last []byte
 	leaf uint64
-	// inStep says that bbolt's cursor reads the committed page, as ours does. If it has searched a leaf that was changed
-	// already, it reads the changed records instead, and would skip one after each deletion.
+	// inStep means that bbolt's cursor reads the committed page, as d.ours does. That is not so after a search in a leaf
+	// that this transaction has already changed. bbolt's cursor then reads the changed records, and would skip one
+	// record after each deletion.
 	inStep bool
-	// ended is set by any other write to the bucket.
+	// ended means that the deleter cannot be used for the rest of the transaction. Any other write to the bucket sets
+	// it.
 	ended bool
 }
 
-// tryDelete deletes a record. Otherwise it returns false, now and for the rest of the transaction.
+// tryDelete deletes the record with the given key, if it can do so the fast way. Otherwise it returns false, for this
+// call and for the rest of the transaction, and the caller must delete the record normally.
 func (d *deleter) tryDelete(key []byte) (deleted bool, _ error) {
 	if d.ended || bytes.Compare(key, d.last) <= 0 || !d.moveTo(key) {
 		d.ended = true
@@ -35,8 +39,8 @@ func (d *deleter) tryDelete(key []byte) (deleted bool, _ error) {
 	return true, d.theirs.Delete()
 }
 
-// moveTo reports whether both cursors have found the key. It reports no damage: the next page may be none that the
-// transaction needs, and the plain deletion checks the key's own path.
+// moveTo moves both cursors to key, and reports whether both have found it. It ignores corruption that it meets: the
+// transaction may not need the next page at all, and the normal deletion that follows checks the key's own path.
 func (d *deleter) moveTo(key []byte) bool {
 	if d.inStep {
 		if next, _ := d.ours.next(); bytes.Equal(next, key) {

@@ -8,8 +8,8 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// directAlignment suits the offsets, lengths and buffers of direct reads on common disks. On others those reads fail,
-// and a scrub reads through the cache.
+// directAlignment is the alignment of the offsets, lengths and buffers of reads that bypass the page cache. It suits
+// common disks. On other disks those reads fail, and a scrub reads through the cache instead.
 const directAlignment = 4096
 
 // openDirect opens the view's file for reads that bypass the page cache.
@@ -21,7 +21,7 @@ func (v *view) openDirect() (*os.File, error) {
 	return reopenDirect(v.file, v.of.options)
 }
 
-// alignedReader widens each read to whole blocks. It belongs to one goroutine at a time.
+// alignedReader widens each read to whole blocks of directAlignment bytes. It is not safe for concurrent use.
 type alignedReader struct {
 	from   io.ReaderAt
 	buffer []byte

@@ -11,36 +11,42 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// A seal alone forgets damage. Another program's commit voids it, and troupe 0.5 then seals whatever it finds. So a
-// finding has evidence, which its owner stores outside the database and passes to the next open.
+// The seal, the digest of the checksums that each commit stores, is not enough to remember corruption. A commit by
+// another program invalidates the seal, and troupe 0.5 then computes a new seal over whatever records it finds. So
+// each report of corruption (proto.Finding) carries evidence. The File's owner stores the evidence outside the
+// database, and passes it to the next Open.
 
 // evidenceRecordsMax keeps the evidence within proto.EvidenceBytesMax.
 const evidenceRecordsMax = 64
 
-// evidence describes damage. The zero value describes none. Its JSON form is stored.
+// evidence describes corruption that a check has found. The zero value describes none. Its JSON form is stored on
+// disk.
 type evidence struct {
-	// Records are damaged records. They count for as long as the database has one of them.
+	// Records identifies corrupt records. The database counts as corrupt for as long as it contains one of them.
 	Records []fingerprint `json:"records,omitempty"`
-	// Unlocated is set if there is damage beyond those records.
+	// Unlocated is set if there is further corruption, whose records are not known.
 	Unlocated *unlocated `json:"unlocated,omitempty"`
 }
 
-// unlocated is damage that may be in any record. It counts unless the database is provably free of it.
+// unlocated describes corruption that may be in any record. The database counts as corrupt unless it is provably free
+// of that corruption (see excludedBy).
 type unlocated struct {
-	// Sound has the digests of what the database should have held.
+	// Sound lists the digests that the database's checksums would have had without the corruption.
 	Sound []uint32 `json:"sound"`
-	// Index is the database's applied index, or 0 if that was not readable.
+	// Index is the applied index of the corrupt database, or 0 if that was not readable.
 	Index uint64 `json:"index"`
 }
 
-// excludedBy reports whether a walked database is free of the damage: it holds exactly what it should have held, or it
-// is an earlier copy with valid checksums. Programs that run on the damaged database never lower its index.
+// excludedBy reports whether the database that w has walked is free of the corruption. That is so if the database
+// holds exactly the records that it should have held, or if it is an earlier copy with valid checksums. A lower
+// applied index proves an earlier copy, because programs that run on the corrupt database never lower its index.
 func (u *unlocated) excludedBy(w *walk) bool {
 	sums := w.sums()
 	return slices.Contains(u.Sound, sums.digest()) || w.verified() && (w.index < u.Index || u.Index == 0)
 }
 
-// parseEvidence takes a text that it does not understand for damage that only a new database excludes.
+// parseEvidence decodes stored evidence. A text that cannot be decoded counts as unlocated corruption of which only a
+// new, empty database is free.
 func parseEvidence(text string) (e evidence) {
 	if text != "" && json.Unmarshal([]byte(text), &e) != nil {
 		return evidence{Unlocated: &unlocated{Index: 1}}
@@ -48,7 +54,8 @@ func parseEvidence(text string) (e evidence) {
 	return e
 }
 
-// EvidenceIndex returns the applied index of a database with unlocated damage, or 0 if the evidence names none.
+// EvidenceIndex returns the applied index that stored evidence records for corruption whose records are not known. It
+// returns 0 if the evidence has no such corruption.
 func EvidenceIndex(text string) uint64 {
 	var e evidence
 	if json.Unmarshal([]byte(text), &e) != nil || e.Unlocated == nil {
@@ -61,11 +68,12 @@ func (e evidence) String() string {
 	if len(e.Records) == 0 && e.Unlocated == nil {
 		return ""
 	}
-	text, _ := json.Marshal(e) // it has only numbers
+	text, _ := json.Marshal(e) // cannot fail, because e holds only numbers
 	return string(text)
 }
 
-// with adds what a check has found. sound describes the database as that check expected it.
+// with returns e extended by the corruption that a check has found. sound describes the database as that check
+// expected it to be.
 func (e evidence) with(damage error, sound unlocated) evidence {
 	located, _ := errors.AsType[*locatedDamage](damage)
 	if located == nil {
@@ -89,7 +97,7 @@ func (e evidence) with(damage error, sound unlocated) evidence {
 	return e
 }
 
-// attachTo returns the error with the evidence, and with its place if it has one.
+// attachTo wraps err in a dbfile.Fault that carries e. The Fault keeps the Place of a Fault that err already wraps.
 func (e evidence) attachTo(err error) error {
 	fault := &dbfile.Fault{Err: err, Evidence: e.String()}
 	if inner, found := errors.AsType[*dbfile.Fault](err); found {
@@ -98,7 +106,8 @@ func (e evidence) attachTo(err error) error {
 	return fault
 }
 
-// checkKnowing is checkAll for a file, with the evidence of an earlier finding. Damage is returned with its evidence.
+// checkKnowing runs checkAll on a file, and also checks for the earlier corruption that known describes. An error for
+// corruption carries the updated evidence.
 func (w *walk) checkKnowing(known evidence) error {
 	found := w.watchFor(known.Records)
 	err := w.checkAll()
@@ -106,8 +115,8 @@ func (w *walk) checkKnowing(known evidence) error {
 	sound := unlocated{Sound: []uint32{w.seal().digest()}, Index: w.index}
 	if err == nil {
 		err = w.checkRefusalNote()
-		sealed = true // until a tool wrote to it
-		sound.Index++ // the seal may be gone, and then only its index tells a good copy of the same commit
+		sealed = true // a refused database had a seal, at least until a tool wrote to it
+		sound.Index++ // the seal may be gone, so accept a verified copy with this same index
 	}
 	switch {
 	case err == nil:
@@ -134,7 +143,8 @@ func (w *walk) watchFor(records []fingerprint) *suspects {
 	return found
 }
 
-// checkEvidence fails if a database that has passed its checks may still have damage that was found earlier.
+// checkEvidence returns an error if a database that has passed its checks may still have the corruption that was
+// found earlier.
 func (w *walk) checkEvidence(known evidence, found *suspects) error {
 	const accept = "To accept the records as they are, delete member/findings"
 	if len(found.records) > 0 {
@@ -148,10 +158,11 @@ func (w *walk) checkEvidence(known evidence, found *suspects) error {
 	return nil
 }
 
-// refusalSuffix names the note in which troupe 0.5 keeps the sums of records that it has refused.
+// refusalSuffix is the suffix of the file in which troupe 0.5 stores the checksums of a database that it has rejected
+// as corrupt.
 const refusalSuffix = ".refused"
 
-// checkRefusalNote fails if troupe 0.5 has refused the same records.
+// checkRefusalNote returns an error if troupe 0.5 has rejected a database with exactly these records as corrupt.
 func (w *walk) checkRefusalNote() error {
 	if w.verified() {
 		return nil

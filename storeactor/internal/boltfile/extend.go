@@ -12,9 +12,12 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// ImageWith implements dbfile.Extendable. bbolt commits the writes to a sparse file in memory. That file has only the
-// pages which the commit reads, and claims that none is free, so all new pages lie behind the old end. The result is
-// the view's pages between the new meta pages and those new pages.
+// ImageWith implements dbfile.Extendable. It returns an image of the view with writes added, without writing to the
+// disk.
+//
+// bbolt commits the writes to a sparse file in memory. That file has only the pages that the commit reads, and its
+// freelist is empty, so all new pages are added after the old end of the file. The result consists of the new meta
+// pages, the view's other pages, and the added pages.
 func (v *view) ImageWith(writes []proto.BucketWrite) (*io.SectionReader, error) {
 	old, err := v.Image()
 	if err != nil || len(writes) == 0 {
@@ -37,16 +40,16 @@ func (v *view) ImageWith(writes []proto.BucketWrite) (*io.SectionReader, error) 
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = file.Close() }()                             // it is only in memory
-	file.generation.committed = v.manifest.at(meta.transaction + 2) // see writeHeader
+	defer func() { _ = file.Close() }()                             // the file is only in memory
+	file.generation.committed = v.manifest.at(meta.transaction + 2) // writeHeader has added 2
 	if err := dbfile.Commit(file.Begin, writes...); err != nil {
 		return nil, err
 	}
 	return extendImage(old, file, meta.pageSize)
 }
 
-// copyTree copies a page and those below it to the same place in another file. Of the key bucket it copies only the
-// path to the last leaf, because appending reads no other.
+// copyTree copies a page and the pages below it to the same offsets in another file. Of the key bucket it copies only
+// the path to the last leaf, because appending records reads no other page.
 func (c *pageChecker) copyTree(to io.WriterAt, id uint64, tree treeKind) error {
 	if err := c.load(id, id+1); err != nil {
 		return err
@@ -110,8 +113,8 @@ func (c *pageChecker) subtrees(p *boltPage, tree treeKind) (below []subtree, err
 	return below, nil
 }
 
-// writeHeader appends an empty freelist, without which bbolt would look for the missing pages, and writes both meta
-// pages.
+// writeHeader appends an empty freelist and writes both meta pages, which raises the transaction number by 2. Without
+// a freelist, bbolt would walk the whole tree to build one, and run into the missing pages.
 func writeHeader(to io.WriterAt, meta boltMeta) error {
 	meta.freelist = meta.pages
 	meta.pages++
@@ -130,7 +133,7 @@ func writeHeader(to io.WriterAt, meta boltMeta) error {
 	return nil
 }
 
-// extendImage takes from file its meta pages and what lies behind the end of old.
+// extendImage returns old with the meta pages of file, followed by the pages of file that lie beyond the end of old.
 func extendImage(old *io.SectionReader, file *File, pageSize int64) (*io.SectionReader, error) {
 	v, err := file.View()
 	if err != nil {

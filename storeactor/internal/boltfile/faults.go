@@ -13,10 +13,12 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// readAttempts is how often a read is made before its failure is reported.
+// readAttempts is how many times a read is tried before its failure is reported.
 const readAttempts = 3
 
-// diskReader reads bytes that must exist. A file that ends before them is damaged, and a failed read leaves it unknown.
+// diskReader reads bytes that must exist in the file. If the file ends before them, the error is dbfile.ErrDamaged.
+// If the read keeps failing, the error is dbfile.ErrUnreadable, because it is then unknown whether the file is
+// corrupt.
 type diskReader struct{ from io.ReaderAt }
 
 func (r diskReader) ReadAt(b []byte, offset int64) (n int, err error) {
@@ -50,9 +52,9 @@ type memoryFault interface {
 	Addr() uintptr
 }
 
-// catchFaults runs code that touches the mapped pages, and turns bbolt's reactions to a bad page into an error: it
-// panics on a wrong header, and follows wrong offsets out of the file. explain judges a fault at an address. Any other
-// panic is a bug of ours, and goes on.
+// catchFaults runs access, which touches the mapped pages, and turns bbolt's reactions to a corrupt page into an
+// error. bbolt panics on a wrong page header, and causes a memory fault when it follows a wrong offset out of the
+// file. explain returns the error for a fault at an address. Any other panic is a bug in troupe, and is raised again.
 func catchFaults(access func() error, explain func(address uintptr) error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -70,8 +72,8 @@ func catchFaults(access func() error, explain func(address uintptr) error) (err 
 	return access()
 }
 
-// panickedInBolt reports whether the innermost function of the current panic, apart from the standard library's, is
-// one of bbolt. A deferred function calls it.
+// panickedInBolt reports whether the current panic began in bbolt, or in code that bbolt called, and not in troupe's
+// code. It must be called from a deferred function.
 func panickedInBolt() bool {
 	var callers [64]uintptr
 	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers[:])])
@@ -92,8 +94,9 @@ func panickedInBolt() bool {
 	}
 }
 
-// explainFault judges a fault at an address. Inside the file's length the disk has failed to deliver a page. Anywhere
-// else a page holds a wrong offset, or the file has been truncated.
+// explainFault returns the error for a memory fault at an address. If the address lies within the file's length, the
+// disk has failed to read a page. Otherwise the file is corrupt: a page holds a wrong offset, or the file has been
+// truncated.
 func (g *generation) explainFault(address uintptr) error {
 	stat, err := g.file.Stat()
 	if err != nil {
@@ -105,7 +108,8 @@ func (g *generation) explainFault(address uintptr) error {
 	return fmt.Errorf("%w: it refers to bytes beyond its end", dbfile.ErrDamaged)
 }
 
-// withIOError gives an error back the EIO that bbolt has passed on as text, as it does when it cannot grow a file.
+// withIOError makes err wrap syscall.EIO if its text ends with the text of EIO. bbolt passes some errors on only as
+// text, for example when it cannot grow a file.
 func withIOError(err error) error {
 	text, failed := strings.CutSuffix(err.Error(), syscall.EIO.Error())
 	if !failed || errors.Is(err, syscall.EIO) {

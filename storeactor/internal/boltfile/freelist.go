@@ -11,14 +11,15 @@ import (
 )
 
 const (
-	// freelistFileBytesMin is the smallest database whose freelist is stored at a start. bbolt walks a smaller one in
-	// less time than the syncs take.
+	// freelistFileBytesMin is the size of the smallest database whose freelist is stored at a start. bbolt walks a
+	// smaller database in less time than the syncs for storing the list take.
 	freelistFileBytesMin = 16 << 20
-	// boltLongFreelist is the element count of a freelist page whose real count is its first element.
+	// boltLongFreelist is the element count in the header of a long freelist page. The real count is then stored in the
+	// page's first element.
 	boltLongFreelist = math.MaxUint16
 )
 
-// checkFreelist checks that a stored list of free pages names no page in use.
+// checkFreelist checks that the stored list of free pages, if any, contains no page that is in use.
 func (c *pageChecker) checkFreelist() error {
 	id := c.meta.freelist
 	if id == boltNoFreelist {
@@ -63,12 +64,13 @@ func (w *walk) worthStoringFreelist() bool {
 	return w.meta.freelist == boltNoFreelist && int64(w.meta.pages)*w.meta.pageSize >= freelistFileBytesMin
 }
 
-// storeFreelist commits the list of the pages that the walk did not reach. Without one, bbolt walks the whole file
-// again when it opens it: in key order, without read-ahead, and with a map entry for every page. bbolt's next commit
-// drops the list, as it does with one that an offline tool has left.
+// storeFreelist commits a freelist with the pages that the walk did not reach. Without a stored freelist, bbolt walks
+// the whole file again when it opens the file: in key order, without read-ahead, and with a map entry for every page.
+// bbolt's next commit drops the list, as it does with a list that an offline tool has left.
 //
-// It is a commit like bbolt's own, so a crash leaves the old transaction or the new one: the list goes to unused pages,
-// and only when those are synced to the other meta page. On a full disk it gives up, and bbolt walks.
+// The commit works like bbolt's own, so a crash leaves either the old transaction or the new one. The list is written
+// to unused pages, and the other meta page is written only after those are synced. On a full disk, storeFreelist
+// gives up without an error, and bbolt walks the file.
 func (w *walk) storeFreelist(path string, options Options) (err error) {
 	f, err := w.openForWriting(path, options)
 	if err != nil {
@@ -103,20 +105,21 @@ func writeSynced(f *os.File, b []byte, offset int64, options Options) error {
 	return nil
 }
 
-// openForWriting opens the file that was walked a second time.
+// openForWriting opens the file that w has walked again, this time for writing.
 func (w *walk) openForWriting(path string, options Options) (*os.File, error) {
 	f, err := options.openFile()(path, os.O_RDWR, fileMode)
 	if err != nil {
 		return nil, err
 	}
-	if err := w.checkNotReplaced(path); err != nil { // after the open, so that it holds for f
+	if err := w.checkNotReplaced(path); err != nil { // check after the open, so that the result holds for f
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
 }
 
-// checkNotReplaced fails unless path still names the file that was walked and is locked. A running member gives up its
-// lock when it renames a new database over the old one, and this walk's list would destroy the new one.
+// checkNotReplaced returns an error unless path still refers to the file that was walked and is locked. A running
+// member releases its lock on the old file when it renames a new database over it. The freelist from this walk would
+// destroy that new database.
 func (w *walk) checkNotReplaced(path string) error {
 	walked, walkedErr := w.file.Stat()
 	named, namedErr := os.Stat(path)
@@ -127,8 +130,8 @@ func (w *walk) checkNotReplaced(path string) error {
 		dbfile.ErrLocked)
 }
 
-// encodeFreelist returns the pages of the list and the first of their ids: that of enough consecutive free pages, or
-// else the end of the database.
+// encodeFreelist returns the encoded freelist and the ID of the page at which to write it. That is the first of
+// enough consecutive free pages, or else the end of the database.
 func (w *walk) encodeFreelist() (list []byte, first uint64) {
 	var free int64
 	for id := uint64(2); id < w.meta.pages; id++ {

@@ -7,12 +7,15 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// sealedTransactionMin is the lowest number of a commit that stores a seal. `bbolt compact` copies the seal, but counts
-// the copy's transactions from 2 again. If that count could meet the seal's number, another program's commit would look
-// like ours, and its changes like damage.
+// sealedTransactionMin is the lowest transaction number of a commit that stores a seal. A seal includes the number of
+// the transaction that wrote it, which shows whether troupe made the last commit.
+//
+// `bbolt compact` copies the seal, but numbers the copy's transactions from 2 again. If those numbers could reach the
+// seal's number, another program's commit would look like troupe's, and its changes would look like corruption.
 const sealedTransactionMin = 1 << 31
 
-// raiseTransaction makes the next commit's number at least sealedTransactionMin, and higher than the stored seal's.
+// raiseTransaction makes the next commit's transaction number at least sealedTransactionMin, and higher than the
+// number in the stored seal.
 func (f *File) raiseTransaction() error {
 	last := f.lastManifest()
 	if last.transaction >= sealedTransactionMin {
@@ -26,8 +29,9 @@ func (f *File) raiseTransaction() error {
 	return err
 }
 
-// commitHeader makes a commit that changes no record, by writing only a meta page. It needs no disk space, unlike a new
-// seal. Instead the meta page says that the old seal still holds. bbolt must have no write transaction.
+// commitHeader makes a commit that changes no record, by writing only a meta page. Writing a new seal would need disk
+// space, so the meta page records instead that the old seal is still valid. bbolt must have no open write
+// transaction.
 func (f *File) commitHeader(next *manifest) error {
 	g := f.generation
 	last := f.lastManifest()
@@ -42,7 +46,7 @@ func (f *File) commitHeader(next *manifest) error {
 	if next.seal.covers(&next.sums) {
 		meta.sealHoldsIn = next.transaction
 	}
-	f.txs.Lock() // no view begins on a half-written page
+	f.txs.Lock() // so that no view begins on a half-written meta page
 	err = f.Damage()
 	if err == nil {
 		g.committing = next

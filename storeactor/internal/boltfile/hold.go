@@ -13,10 +13,10 @@ func (f *File) Hold() (release func()) {
 		return func() {}
 	}
 	f.holds++
-	return func() { _ = f.dropHold() } // an error would belong to a Close that has returned
+	return func() { _ = f.dropHold() } // the error is from a deferred close, and Close has already returned
 }
 
-// dropHold ends a hold, and closes the database if Close has been called and no hold is left.
+// dropHold releases one hold, and closes the database if Close has been called and no hold is left.
 func (f *File) dropHold() error {
 	f.txs.Lock()
 	f.holds--
@@ -26,7 +26,7 @@ func (f *File) dropHold() error {
 		return nil
 	}
 	f.reserve.close()
-	if current.writeLocked.Load() { // the mapping stays, and would keep the file's lock
+	if current.writeLocked.Load() { // db.Close would block, and the remaining mapping would keep the file locked
 		return errors.Join(syscall.Flock(int(current.file.Fd()), syscall.LOCK_UN), current.file.Close())
 	}
 	return current.db.Close()

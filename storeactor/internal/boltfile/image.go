@@ -7,11 +7,11 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// Image implements dbfile.Copyable. It has the bytes that bbolt's Tx.WriteTo writes, but allows random access. Free
-// pages may change between two reads; nothing refers to them.
+// Image implements dbfile.Copyable. The image has the bytes that bbolt's Tx.WriteTo writes, but allows random access.
+// Free pages may change between two reads, which is harmless because nothing refers to them.
 func (v *view) Image() (*io.SectionReader, error) { return v.imageOn(v.file) }
 
-// imageOn is Image with another way to read the view's file.
+// imageOn is like Image, but reads the view's database file through the given reader.
 func (v *view) imageOn(file io.ReaderAt) (*io.SectionReader, error) {
 	if !v.Enter() {
 		return nil, dbfile.ErrViewCutOff
@@ -38,7 +38,8 @@ func (i image) ReadAt(b []byte, offset int64) (int, error) {
 	return n, err
 }
 
-// prefixWriter fills its capacity and then stops the writer with an error.
+// prefixWriter keeps the first bytes that are written to it, up to its capacity, and then returns an error to stop
+// the writing.
 type prefixWriter []byte
 
 func (w *prefixWriter) Write(b []byte) (int, error) {

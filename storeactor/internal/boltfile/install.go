@@ -11,7 +11,7 @@ import (
 // Install implements dbfile.Installer. The snapshot is opened, and thereby locked, before the rename, so that no other
 // process ever finds the database unlocked.
 func (f *File) Install(path string, check func(dbfile.File) error) error {
-	if _, err := os.Stat(path); err != nil { // bbolt would create it
+	if _, err := os.Stat(path); err != nil { // bbolt would create a missing file
 		return f.noteBadSnapshot(path, err)
 	}
 	received, err := openChecked(path, f.options, "")
@@ -27,8 +27,9 @@ func (f *File) Install(path string, check func(dbfile.File) error) error {
 	return nil
 }
 
-// noteBadSnapshot is noteDamage for a snapshot, which was sound when it arrived. The finding has no evidence, because
-// the next open would hold that against the database.
+// noteBadSnapshot is like noteDamage, for a received snapshot that was intact when it arrived and has now failed a
+// check. It removes the evidence from the finding, because the next Open would apply that evidence to the member's
+// database and not to the snapshot.
 func (f *File) noteBadSnapshot(path string, err error) error {
 	err = dbfile.WithFinding(path, err)
 	if finding, found := proto.FindingOf(err); found {

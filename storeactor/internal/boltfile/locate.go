@@ -17,7 +17,8 @@ type record struct {
 	crc    checksum.CRC
 }
 
-// fingerprint identifies a record with its content: a checksum of bucket and key, then the record's. It is stored.
+// fingerprint identifies a record and its content. The high half is a checksum of the bucket name and the key, and
+// the low half is the record's CRC. Fingerprints are stored on disk as evidence.
 type fingerprint uint64
 
 func (r record) fingerprint() fingerprint {
@@ -31,29 +32,30 @@ func (r record) place() string {
 	return fmt.Sprintf("bucket %s, key %.40q", dbfile.Buckets[r.bucket], r.key)
 }
 
-// explains reports whether a change to this record alone can have added excess to its bucket's sum. What the record
-// would have added before must then be a term, and hardly any number is one.
+// explains reports whether corruption of this record alone can have added excess to its bucket's sum. If so, the
+// record's contribution minus excess is what the intact record contributed. That number must be 0 or the Term of some
+// CRC, which only one in 2^32 numbers is.
 func (r record) explains(excess checksum.Sum) bool {
 	before := r.crc.Term() - excess
 	return before == 0 || before.IsTerm()
 }
 
-// locatedDamage is damage with the records that are known to be wrong.
+// locatedDamage is an error for corruption, together with the records that are known to be corrupt.
 type locatedDamage struct {
 	error
 	records []fingerprint
-	// complete means that they explain all that the check has found.
+	// complete means that these records explain every difference that the check has found.
 	complete bool
 }
 
 func (d *locatedDamage) Unwrap() error { return d.error }
 
-// suspects collects damaged records, from several goroutines.
+// suspects collects corrupt records. It is safe for concurrent use.
 type suspects struct {
 	mu      sync.Mutex
 	records []fingerprint
-	place   string       // of the first
-	excess  checksum.Sum // what their damage has added to the sum
+	place   string       // the place of the first record
+	excess  checksum.Sum // what the corruption of these records has added to the bucket's sum
 }
 
 func (s *suspects) add(r record, excess checksum.Sum) {
@@ -62,14 +64,15 @@ func (s *suspects) add(r record, excess checksum.Sum) {
 	if len(s.records) == 0 {
 		s.place = r.place()
 	}
-	if len(s.records) <= evidenceRecordsMax { // one more shows that some are left out
+	if len(s.records) <= evidenceRecordsMax { // one record too many shows that the list is incomplete
 		s.records = append(s.records, r.fingerprint())
 	}
 	s.excess += excess
 }
 
-// locator finds the records that explain why sums differ. A table names every changed record of the key bucket.
-// Without one, the difference names a record only if no other in its bucket has changed.
+// locator finds the corrupt records that explain why the sums of buckets differ from the expected sums. With a table
+// of the records' CRCs, it finds every changed record of the key bucket. Without a table, it can derive a record from
+// the difference only if no other record in that bucket has changed.
 type locator struct {
 	excess   bucketSums
 	table    *checksum.Table // may be nil
@@ -90,7 +93,8 @@ func (l *locator) observe(r record) {
 	}
 }
 
-// result adds the records to the damage. Several that each explain the whole difference prove nothing.
+// result returns damage together with the corrupt records that were found. If several records of a bucket could each
+// explain the whole difference, none of them is reported.
 func (l *locator) result(damage error) error {
 	located := &locatedDamage{error: damage, complete: true}
 	var place, bucketPlace string
@@ -112,7 +116,8 @@ func (l *locator) result(damage error) error {
 	return &dbfile.Fault{Err: located, Place: cmp.Or(place, bucketPlace)}
 }
 
-// compareSums fails unless a finished walk has read the wanted sums. choose selects the pages that they cover.
+// compareSums returns an error unless the sums of a finished walk equal want. choose selects the pages that the sums
+// cover.
 func (w *walk) compareSums(want bucketSums, table *checksum.Table, choose chooser) error {
 	var names []string
 	for i, found := range w.sums() {
@@ -126,7 +131,8 @@ func (w *walk) compareSums(want bucketSums, table *checksum.Table, choose choose
 	return w.locate(wrongSum(strings.Join(names, " and bucket ")), want, table, choose)
 }
 
-// locate reads the pages again to find the damaged records. If that fails, the damage stays unlocated.
+// locate walks the pages again to find the corrupt records, and adds them to damage. If that walk fails, it returns
+// damage unchanged.
 func (w *walk) locate(damage error, want bucketSums, table *checksum.Table, choose chooser) error {
 	l := &locator{table: table}
 	for i, found := range w.sums() {
@@ -141,7 +147,7 @@ func (w *walk) locate(damage error, want bucketSums, table *checksum.Table, choo
 	return l.result(damage)
 }
 
-// locateIn is locate for one bucket of a view, whose sum is too high by excess.
+// locateIn is like locate, for one bucket of a view whose sum is too high by excess.
 func (v *view) locateIn(bucket int, excess checksum.Sum) error {
 	l := &locator{}
 	l.excess[bucket] = excess
@@ -159,8 +165,8 @@ func wrongSum(bucket string) error {
 	return fmt.Errorf("%w: the records of bucket %s do not match their checksum", dbfile.ErrDamaged, bucket)
 }
 
-// wrongRecord reports that the record at a position is not the one that was written. The key and value are what was
-// found in its place, or nil.
+// wrongRecord returns the error for a record at position p that differs from the record that was written. key and
+// value are what was found in its place, or nil.
 func wrongRecord(p checksum.Position, key, value []byte) error {
 	err := fmt.Errorf("%w: the record of revision %d is missing or does not match its checksum", dbfile.ErrDamaged,
 		p.Revision())

@@ -13,23 +13,24 @@ import (
 // Loader collects the key bucket while a database is checked, before it is opened for writing.
 type Loader interface {
 	Records
-	// Accepts is called after the last record. It reports whether the database will be used. If not, opening it leaves
-	// it unchanged.
+	// Accepts is called after the last record, and reports whether the database will be used. If it returns false, Open
+	// leaves the file unchanged.
 	Accepts(view dbfile.FileView) bool
 }
 
 // Open opens and locks the database at path, creating it if necessary. It returns dbfile.ErrLocked if another process
-// holds the lock, and without writing, dbfile.ErrDamaged for an invalid file and dbfile.ErrUnreadable if a read fails.
+// holds the lock. It returns dbfile.ErrDamaged for an invalid file and dbfile.ErrUnreadable if a read fails, and in
+// both cases writes nothing.
 func Open(path string, options Options) (*File, error) {
 	f, err := openChecked(path, options, options.Evidence)
 	return f, dbfile.WithFinding(path, err)
 }
 
-// ChecksumsMissing reports whether the open found records that no valid checksums covered.
+// ChecksumsMissing reports whether Open found records that no valid checksums covered.
 func (f *File) ChecksumsMissing() bool { return f.checksumsMissing }
 
-// TakeLoader returns, once, the Loader that has seen the database. It returns nil if there is none, or if the database
-// may have changed since. Only the owner calls it.
+// TakeLoader returns the Loader that was given the records during Open. It returns nil if there was no Loader, if the
+// database may have changed since, and on every call after the first. Only the File's owner may call it.
 func (f *File) TakeLoader() Loader {
 	loader := f.loaded
 	f.loaded = nil
@@ -57,16 +58,18 @@ func openChecked(path string, options Options, evidence string) (*File, error) {
 	}
 	f.populateChecked()
 	f.checksumsMissing = checked.sums != bucketSums{} && !checked.seal.covers(&checked.sums)
-	if f.generation.committed == checked { // otherwise it is new, or buckets have been created
+	if f.generation.committed == checked { // otherwise the file is new, or buckets have been created
 		f.loaded = loader
 	}
 	return f, nil
 }
 
-// prepare reads the file once. It finds the damage that would crash bbolt when it opens a database for writing, feeds
-// the loader, and stores the freelist. It returns what the file's last transaction holds.
+// prepare reads the whole file once before bbolt opens it for writing. It detects the corruption that would crash
+// bbolt during that open, passes the records to the loader, and stores the freelist. It returns the manifest of the
+// file's last transaction.
 //
-// A read-only open looks only at the meta pages, and its lock keeps other processes from committing meanwhile.
+// prepare opens the file in bbolt's read-only mode, in which bbolt reads only the meta pages. The lock of that open
+// keeps other processes from committing meanwhile.
 func prepare(path string, options Options, pageSize int64, loader Loader, evidence string) (_ *manifest, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -94,7 +97,7 @@ func prepare(path string, options Options, pageSize int64, loader Loader, eviden
 		return nil, err
 	}
 	defer view.Release()
-	if uint64(view.tx.ID()) != w.meta.transaction { // a list for an older commit would destroy the newest
+	if uint64(view.tx.ID()) != w.meta.transaction { // a freelist for an older commit would destroy the newest commit
 		return nil, fmt.Errorf("%w: two reads of its header disagree", dbfile.ErrUnreadable)
 	}
 	if !loader.Accepts(view) {
@@ -104,7 +107,8 @@ func prepare(path string, options Options, pageSize int64, loader Loader, eviden
 	return w.manifest(), err
 }
 
-// openDescriptor opens the database in f, which it owns from then on, without the setup of a member's database.
+// openDescriptor opens the database in f, without the checks and the setup that a member's database gets. It takes
+// ownership of f.
 func openDescriptor(f *os.File, options bbolt.Options) (*File, error) {
 	options.OpenFile = func(string, int, os.FileMode) (*os.File, error) { return f, nil }
 	db, _, err := openBolt(f.Name(), options)

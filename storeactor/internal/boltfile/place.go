@@ -9,8 +9,9 @@ import (
 	"syscall"
 )
 
-// Misplaced reports whether the path leads to another file than the open database, or to none. It is false if that
-// cannot be told, as while a copy takes the database's place. It holds no lock while it waits for the file system.
+// Misplaced reports whether the database's path leads to another file than the open database, or to no file. It
+// returns false if that cannot be determined, for example while a copy is replacing the database. It holds no lock
+// while it waits for the file system.
 func (f *File) Misplaced() bool {
 	steps := f.replaceSteps.Load()
 	f.txs.Lock()
@@ -27,7 +28,8 @@ func (f *File) Misplaced() bool {
 	return !os.SameFile(atPath, open)
 }
 
-// checkPlace keeps the member from writing into a directory that may be somebody else's by now.
+// checkPlace returns an error if the database is not at its path any more. That keeps the member from writing into a
+// directory that may now belong to somebody else.
 func (f *File) checkPlace() error {
 	if f.Misplaced() {
 		return fmt.Errorf("%s was deleted, moved or mounted over", f.path)

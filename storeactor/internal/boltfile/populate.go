@@ -2,19 +2,23 @@ package boltfile
 
 import "os"
 
-// A database is mapped in advance only when it is opened, as in etcd. The kubelet counts mapped pages as the working
-// set, and evicts by that. So the pages that are written later are mapped by whoever reads them.
+// As in etcd, a database's pages are mapped into memory in advance only when the database is opened. The kubelet
+// counts mapped pages as a pod's working set, and evicts pods by that figure. So pages that are written later are
+// mapped only when somebody reads them.
 
-// populateStepBytes is how much one call maps. It holds a lock of the address space, which the heap needs to grow.
+// populateStepBytes is how much one system call maps. It is limited because the call holds a lock on the address
+// space, and the Go heap cannot grow without that lock.
 const populateStepBytes = 4 << 20
 
-// populates reports whether a database of that size is mapped in advance. Locking it does that anyway.
+// populates reports whether a database of the given size is mapped in advance. It is false if o.Locked is set,
+// because locking the database in memory maps it anyway.
 func (o Options) populates(size int64) bool {
 	return o.CacheBytes != nil && !o.Locked && size <= o.CacheBytes()
 }
 
-// populateChecked maps a database that has just been checked, while that has left it cached. The check skips free
-// pages, and the start must not wait for many of those. Reads work without it, and report a failing disk themselves.
+// populateChecked maps the pages of a database that has just been checked, while they are still in the page cache. It
+// does nothing if more than a quarter of the pages are free, because the check skipped those, and the start must not
+// wait to read them. Errors are ignored: reads work without the mapping, and report a failing disk themselves.
 func (f *File) populateChecked() {
 	sizes := f.Sizes()
 	if !f.options.populates(sizes.Total) || sizes.InUse < sizes.Total/4*3 {
@@ -29,7 +33,8 @@ func (f *File) populateChecked() {
 	}
 }
 
-// mappingToPopulate returns the address of a file that fits into memory, and otherwise 0.
+// mappingToPopulate returns the address of the database's mapping if its pages are to be mapped in advance, and
+// otherwise 0.
 func (g *generation) mappingToPopulate(options Options) uintptr {
 	info, err := g.file.Stat()
 	if err != nil || !options.populates(info.Size()) {
@@ -38,8 +43,8 @@ func (g *generation) mappingToPopulate(options Options) uintptr {
 	return g.mapping.Load()
 }
 
-// keepCached maps pages that a check has read. Checking a large file takes so long that the kernel may otherwise drop
-// them before it is opened, and the start would read them twice.
+// keepCached maps the pages from first up to end, which the check has just read. Checking a large file takes so long
+// that the kernel might otherwise evict them before the file is opened, and the start would read them twice.
 func (w *walk) keepCached(first, end uint64) {
 	if w.mapping == 0 {
 		return
@@ -47,5 +52,5 @@ func (w *walk) keepCached(first, end uint64) {
 	size := uintptr(w.meta.pageSize)
 	from := uintptr(first) * size
 	from -= from % uintptr(os.Getpagesize())
-	_ = populate(w.mapping+from, uintptr(end)*size-from) // the check does not depend on it
+	_ = populate(w.mapping+from, uintptr(end)*size-from) // the check works without the mapping
 }

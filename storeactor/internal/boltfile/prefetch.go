@@ -13,16 +13,17 @@ import (
 )
 
 const (
-	// mergedLeafRecords is the size of a leaf that bbolt merges with a neighbour after one deletion.
+	// mergedLeafRecords is the number of records up to which bbolt merges a leaf with a neighbour after one deletion.
 	mergedLeafRecords = 2
-	// prefetchPageBytesMax keeps a damaged header from costing gigabytes.
+	// prefetchPageBytesMax bounds the size of a prefetched page, so that a corrupt header cannot cause gigabytes to be
+	// read.
 	prefetchPageBytesMax = 64 << 20
-	// pagingLasts is how long a major page fault counts. Prefetching prevents them, so it ends from time to time, and
-	// begins again if it is still needed.
+	// pagingLasts is for how long Paging returns true after a major page fault. Prefetching prevents such faults, so it
+	// turns itself off from time to time, and the next fault turns it on again.
 	pagingLasts = time.Second
 )
 
-// lastFault is the process's number of major page faults, and when that was first seen.
+// lastFault holds the process's count of major page faults, and the time at which that count was first seen.
 var lastFault struct {
 	sync.Mutex
 	count int64
@@ -40,8 +41,8 @@ func (*view) Paging() bool {
 	return time.Since(lastFault.seen) < pagingLasts
 }
 
-// Prefetch implements dbfile.Prefetcher. The view keeps its pages from being reused, so they can be read from the file.
-// It is only a hint, and ignores what it cannot read.
+// Prefetch implements dbfile.Prefetcher. It reads the pages from the file and not through the mapping, which is safe
+// because the view keeps them from being reused. Prefetching is only a hint, so read errors are ignored.
 func (v *view) Prefetch(bucket proto.Bucket, keys [][]byte, deleting bool) {
 	_ = v.read(bucket, func(bucket int) error {
 		if b := v.buckets[bucket]; b.Root() != 0 && len(keys) > 0 {
@@ -66,10 +67,10 @@ type leafFinder struct {
 	branches [boltDepthMax][]byte
 }
 
-// leafPlace is a page and the neighbour that it would be merged with, or 0.
+// leafPlace is the ID of a page, and the ID of the neighbour with which bbolt would merge that page, or 0.
 type leafPlace struct{ id, neighbour uint64 }
 
-// header reads the start of a page. Its size is 0 after an error.
+// header reads the header of a page. The result's size is 0 if the read fails or the header is implausible.
 func (f *leafFinder) header(id uint64) boltPage {
 	p := boltPage{id: id, offset: int64(id) * f.pageSize, head: make([]byte, boltPageHeader)}
 	if _, err := f.file.ReadAt(p.head, p.offset); err == nil && binary.LittleEndian.Uint64(p.head) == id {
@@ -122,7 +123,8 @@ func branchKey(page []byte, i int) []byte {
 	return element[binary.LittleEndian.Uint32(element):][:binary.LittleEndian.Uint32(element[4:])]
 }
 
-// holdsBranchElements reports whether a page has that many elements, with their keys, and at least one.
+// holdsBranchElements reports whether count is positive, and page is long enough for count branch elements and their
+// keys.
 func holdsBranchElements(page []byte, count int) bool {
 	for i := range count {
 		at := int64(boltPageHeader + i*boltElementSize)
@@ -141,8 +143,8 @@ func branchChild(page []byte, i int) uint64 {
 	return binary.LittleEndian.Uint64(page[boltPageHeader+i*boltElementSize+8:])
 }
 
-// fetch asks for the first page of all leaves, and then for the overflow pages that those name. It returns the
-// neighbours of the leaves that will be merged.
+// fetch prefetches the first page of each leaf, and then the overflow pages that the leaves' headers announce. It
+// returns the neighbours of the leaves that are so small that a deletion will merge them.
 func (f *leafFinder) fetch(leaves []leafPlace) (neighbours []leafPlace) {
 	for _, leaf := range leaves {
 		prefetch(f.file, int64(leaf.id)*f.pageSize, int64(leaf.id+1)*f.pageSize)

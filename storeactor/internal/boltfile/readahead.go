@@ -1,26 +1,28 @@
 package boltfile
 
 const (
-	// aheadGapMax is how far apart in the file two records may lie and still be one sequence. The pages of one commit are
-	// close to each other, but not in order.
+	// aheadGapMax is how far apart in the file two records may lie and still count as one sequential read. A gap must be
+	// allowed because the pages of one commit are close to each other, but not in order.
 	aheadGapMax = 256 << 10
-	// aheadAfterBytes is how long a sequence must be to be followed, and aheadBytesMax how far it is followed ahead.
+	// aheadAfterBytes is how many bytes must have been read sequentially before read-ahead begins. aheadBytesMax is the
+	// greatest distance that is read ahead.
 	aheadAfterBytes = 32 << 10
 	aheadBytesMax   = 2 << 20
 )
 
-// readAhead follows one scan, and tells which part of the file it will probably need next.
+// readAhead tracks the file offsets of one scan, and predicts which part of the file the scan will need next.
 //
-// bbolt turns the kernel's read-ahead off, which suits lookups. But a hash or a defragmentation of a database that
-// exceeds the memory would then wait for the disk once per page. The distance grows with the sequence, so that a scan
-// over scattered pages reads little that it does not need.
+// bbolt turns the kernel's read-ahead off, which suits lookups. But a hash or a defragmentation of a database that is
+// larger than the memory would then wait for the disk once per page. The read-ahead distance grows with the length of
+// the sequential read, so that a scan over scattered pages reads little that it does not need.
 type readAhead struct {
-	last     int64 // where the previous record ended
-	sequence int64 // bytes of the records that followed each other up to there
-	asked    int64 // where the part that was asked for ends
+	last     int64 // the end offset of the previous record
+	sequence int64 // the bytes that were read sequentially up to last
+	asked    int64 // the end offset of the part that has been prefetched
 }
 
-// next takes the place of a record, and returns the part of the file to ask for. It is mostly empty.
+// next is called with the offset and size of each record of the scan. It returns the part of the file to prefetch,
+// which is usually empty.
 func (r *readAhead) next(offset, size int64) (from, to int64) {
 	if offset < r.last-aheadGapMax || offset > r.last+aheadGapMax {
 		r.sequence, r.asked = 0, 0

@@ -13,20 +13,21 @@ import (
 )
 
 const (
-	// reclaimStepBytes is how much disk space is freed at a time: a few milliseconds of the disk.
+	// reclaimStepBytes is how much disk space is freed in one step, which occupies the disk for a few milliseconds.
 	reclaimStepBytes = 4 << 20
-	// reclaimFilesMax bounds the files that hold disk space while they shrink. Further ones are freed at once.
+	// reclaimFilesMax bounds the number of unlinked files that are shrinking or waiting to. The space of any further
+	// file is freed at once.
 	reclaimFilesMax = 4
 )
 
-// reclaimer frees unlinked files gradually. The last close of a large file frees, and may discard, all its blocks in
-// one go, and the WAL's syncs wait behind that. It only queues that work: the owner of the File runs it, see
-// dbfile.Disk. The zero value is ready to use.
+// reclaimer frees the disk space of unlinked files gradually. The last close of a large file frees, and may discard,
+// all its blocks at once, and the WAL's syncs would have to wait for that. The reclaimer only queues tasks. The owner
+// of the File runs them (see dbfile.Disk). The zero value is ready to use.
 type reclaimer struct {
 	mu      sync.Mutex
-	due     func() // nil without an owner
+	due     func() // tells the owner that a task is queued; nil without an owner
 	waiting []func(context.Context)
-	files   int // that shrink, or wait to
+	files   int // files that are shrinking or waiting to
 	stopped bool
 	// unfinished counts the tasks that wait or run.
 	unfinished sync.WaitGroup
@@ -41,7 +42,7 @@ func (f *File) OnReclaim(due func()) {
 	if due == nil {
 		return
 	}
-	for range r.waiting { // left by an earlier owner
+	for range r.waiting { // tasks that an earlier owner has left
 		due()
 	}
 }
@@ -49,7 +50,8 @@ func (f *File) OnReclaim(due func()) {
 // Reclaim implements dbfile.Disk.
 func (f *File) Reclaim(ctx context.Context) { f.reclaimer.runNext(ctx) }
 
-// queue leaves a task to the owner, if there is one. The lock is held.
+// queue adds a task for the File's owner to run. It returns false if there is no owner, or after stop. The caller
+// holds r.mu.
 func (r *reclaimer) queue(task func(context.Context)) bool {
 	if r.stopped || r.due == nil {
 		return false
@@ -75,7 +77,7 @@ func (r *reclaimer) runNext(ctx context.Context) bool {
 	return true
 }
 
-// releaseLater is release as a task of the owner, or at once if there is none.
+// releaseLater queues a task that calls release. If the task cannot be queued, it calls closeFile at once.
 func (r *reclaimer) releaseLater(f *os.File, closeFile func() error) {
 	r.mu.Lock()
 	queued := r.queue(func(context.Context) { _ = r.release(f, closeFile) })
@@ -85,8 +87,9 @@ func (r *reclaimer) releaseLater(f *os.File, closeFile func() error) {
 	}
 }
 
-// release calls closeFile, which must close and unmap f. If that would free a lot of space, a second descriptor keeps
-// the file alive until a task has shrunk it. A file that anybody else links to or has open is left intact.
+// release calls closeFile, which must close and unmap f. If that would free a lot of disk space at once, a second
+// descriptor keeps the file alive until a task has shrunk it. A file that still has a link, or that anybody else has
+// open, is not shrunk.
 func (r *reclaimer) release(f *os.File, closeFile func() error) error {
 	info, err := f.Stat()
 	if err != nil || info.Size() <= reclaimStepBytes || lowOnSpace(f, info.Size()) {
@@ -130,8 +133,8 @@ func (r *reclaimer) start(f *os.File, size int64) bool {
 	return queued
 }
 
-// shrink truncates a file in steps, using the disk a quarter of the time. Each step is synced, or a journal would
-// merge them into one commit.
+// shrink truncates a file in steps, and pauses so that it uses the disk about a quarter of the time. Each step is
+// synced, because the file system's journal would otherwise merge the steps into one commit.
 func (r *reclaimer) shrink(ctx context.Context, f *os.File, size int64) {
 	for size > 0 && ctx.Err() == nil && !r.isStopped() && !lowOnSpace(f, size) {
 		size = max(0, size-reclaimStepBytes)
