@@ -75,8 +75,8 @@ func (c *change) Title() string {
 // Typed reports whether the user types the value, which is the case for creating and editing a key.
 func (c *change) Typed() bool { return c.Do == create || c.Do == edit }
 
-// JSONWarning returns a warning if the change replaces a JSON value with a value that is not valid JSON, and ""
-// otherwise.
+// JSONWarning returns a warning if the change replaces a JSON object or array with a value that is not valid JSON.
+// Otherwise it returns "".
 func (c *change) JSONWarning() string {
 	if c.Do == remove {
 		return ""
