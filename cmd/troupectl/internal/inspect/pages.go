@@ -15,7 +15,7 @@ import (
 
 type memberClients struct {
 	Endpoint string          `json:"endpoint"`
-	Page     json.RawMessage `json:"clients,omitempty"` // text without -w json
+	Page     json.RawMessage `json:"clients,omitempty"` // holds plain text unless -w json is set
 	Error    string          `json:"error,omitempty"`
 }
 

@@ -1,4 +1,4 @@
-// Package inspect implements status, keyspace and clients, which describe members and need no quorum.
+// Package inspect implements the commands status, keyspace and clients, which describe members and need no quorum.
 package inspect
 
 import (
@@ -85,9 +85,9 @@ func (m *memberStatus) fetch(ctx context.Context, e *cli.Env, endpoint string) e
 	default:
 		m.Role = "follower"
 	}
-	// A partitioned member can go on naming a leader.
+	// Probe for a quorum too, because a partitioned member can go on reporting a leader that it has lost.
 	m.Quorum = m.Status.Leader != 0 && !cli.DiskStalled(m.Status) && !e.Probe(ctx, endpoint).NoQuorum
-	if !m.Status.IsLearner { // a learner refuses MemberList; see nameMembers
+	if !m.Status.IsLearner { // a learner rejects MemberList, so nameMembers uses the other members' lists
 		if list, err := client.MemberList(ctx, clientv3.WithSerializable()); err == nil {
 			m.members = list.Members
 		}
@@ -96,7 +96,8 @@ func (m *memberStatus) fetch(ctx context.Context, e *cli.Env, endpoint string) e
 	return nil
 }
 
-// Release tells troupe from etcd, which the Status call does not. It is empty if the endpoint serves no HTTP.
+// Release returns "troupe" or "etcd" with its version. It reads the page /version, because the Status call does not
+// tell the two programs apart. It returns "" if the endpoint does not serve that page.
 func Release(ctx context.Context, e *cli.Env, endpoint string) string {
 	var versions struct{ EtcdServer, Troupe string }
 	body, err := e.Get(ctx, endpoint, "/version")
@@ -109,7 +110,8 @@ func Release(ctx context.Context, e *cli.Env, endpoint string) string {
 	return "etcd " + versions.EtcdServer
 }
 
-// nameMembers takes the names from all member lists, so that learners and members that are down have one too.
+// nameMembers fills in each member's name and ID from the member lists that any endpoint has returned. That way
+// learners and members that are down get a name too.
 func nameMembers(members []memberStatus) {
 	for _, source := range members {
 		for _, listed := range source.members {
@@ -124,7 +126,8 @@ func nameMembers(members []memberStatus) {
 	}
 }
 
-// printStatus names each member's cluster if the endpoints are split between several.
+// printStatus prints the table of members. If split is true, the endpoints belong to several clusters, and each row
+// also names the member's cluster.
 func printStatus(w io.Writer, members []memberStatus, split bool) {
 	if !slices.ContainsFunc(members, func(m memberStatus) bool { return m.Status != nil }) {
 		return
