@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// pasteErrors are what text brings along from a chat or a web page. The parser's own errors do not name them.
+// pasteErrors are the mistakes that get into a file when text is pasted from a chat or a web page. The YAML parser's
+// own errors do not name them. Replacing pattern with repaired removes the mistake from a line.
 var pasteErrors = []struct {
 	pattern          *regexp.Regexp
 	repaired, advice string
@@ -16,7 +17,9 @@ var pasteErrors = []struct {
 		"this line has a no-break space or another invisible character in place of a space; type plain spaces"},
 }
 
-// explainPaste names a slip in the line of an error or the one before, if the error goes away with that slip.
+// explainPaste returns a more helpful error than failure if one of pasteErrors has caused it. It tries to repair the
+// failing line and the line before. If a repair makes the parser's error disappear or change, explainPaste returns the
+// advice for that mistake. Otherwise it returns failure.
 func explainPaste(lines []string, failure errorAt) error {
 	for line := min(failure.line, len(lines)); line >= max(failure.line-1, 1); line-- {
 		for _, pasted := range pasteErrors {

@@ -1,4 +1,5 @@
-// Package keyfile is the format of export and import: the keys of a prefix as YAML that people can edit.
+// Package keyfile reads and writes the file format of `troupectl export` and `troupectl import`. A file holds the keys
+// of a prefix as YAML that people can edit:
 //
 //	prefix: /config/
 //	keys:
@@ -7,8 +8,9 @@
 //	    Welcome.
 //	  logo: !!binary iVBORw==
 //
-// Git and editors change line ends, and trim blanks at the end of lines and of the file. So no byte of a value is
-// written in such a place. A YAML library's encoder does not promise that, and needs the whole document in memory.
+// Git and editors change line ends, and trim blanks at the end of a line or of the file. So the writer never puts a
+// byte of a value in such a place. The package has its own writer, because a YAML library's encoder does not promise
+// that, and needs the whole document in memory.
 package keyfile
 
 import (
@@ -23,28 +25,32 @@ import (
 
 const (
 	valueIndent = "    "
-	// simpleKeyBytesMax is below the 1,024 characters after which YAML wants a question mark before a key.
+	// simpleKeyBytesMax is the longest key that is written without a leading question mark. YAML requires that mark for a
+	// key of more than 1,024 characters.
 	simpleKeyBytesMax = 1000
-	// binaryLineBytes make 76 characters of base64.
+	// binaryLineBytes is how many bytes of a binary value go on one line. They make 76 characters of base64.
 	binaryLineBytes = 57
 )
 
 // BytesMax is the size of the largest file that import reads. The parser needs many times as much memory.
 const BytesMax = 128 << 20
 
-// Incomplete ends a file whose export has failed. It is no valid YAML, so the file cannot pass for a whole one.
+// Incomplete is written at the end of a file whose export has failed. It is not valid YAML, so the file cannot be
+// mistaken for a complete export.
 const Incomplete = "@ The export failed here, and further keys are missing.\n"
 
-// A word needs no quotes, unless other programs would take it for a boolean or for null.
+// A string that matches word is written without quotes, unless it also matches typedWord. Other programs would read
+// such a string as a boolean or as null.
 var (
 	word      = regexp.MustCompile(`^[A-Za-z/][\w/.-]*$`)
 	typedWord = regexp.MustCompile(`^(?i:y|n|yes|no|on|off|true|false|null)$`)
 )
 
-// Header returns the start of a file. It has no revision or time, so equal keys give equal files.
+// Header returns the first lines of a file. They contain no revision or time, so that exports of equal keys are
+// identical.
 func Header(prefix string) string { return "prefix: " + inline(prefix) + "\nkeys:\n" }
 
-// Entry returns the lines of one key. Its name is without the prefix.
+// Entry returns the lines for one key and its value. name is the key without the file's prefix.
 func Entry(name, value []byte) string {
 	key := inline(string(name))
 	if len(key) > simpleKeyBytesMax {
@@ -76,7 +82,7 @@ func inline(text string) string {
 	case strings.ContainsAny(text, `"\`) && printable(text, ""):
 		return "'" + strings.ReplaceAll(text, "'", "''") + "'"
 	}
-	return strconv.Quote(text) // for valid UTF-8, Go's escapes are YAML's too
+	return strconv.Quote(text) // for valid UTF-8, Go's escapes are also valid in YAML
 }
 
 func printable(text, alsoAllowed string) bool {
@@ -94,7 +100,7 @@ func survivesAsBlock(text string) bool {
 func literalBlock(text string) string {
 	var block strings.Builder
 	block.WriteString("|")
-	if strings.ContainsAny(text[:1], " \t\n") { // the first line does not show the block's indentation
+	if strings.ContainsAny(text[:1], " \t\n") { // a parser cannot infer the indentation from this first line
 		block.WriteString("2")
 	}
 	text, terminated := strings.CutSuffix(text, "\n")
@@ -110,13 +116,14 @@ func literalBlock(text string) string {
 	return block.String()
 }
 
-// quotedLines escapes a text, but still gives each of its lines one in the file, so that a commit's diff stays small.
+// quotedLines returns text as a double-quoted YAML string with escapes. Each line of text still gets its own line in
+// the file, so that a change to one line gives a small diff in Git.
 func quotedLines(text string) string {
 	var lines []string
 	for line := range strings.Lines(text) {
 		quoted := strconv.Quote(line)
 		escaped := quoted[1 : len(quoted)-1]
-		if line[0] == ' ' { // it would count as indentation
+		if line[0] == ' ' { // an unescaped leading space would count as indentation
 			escaped = `\` + escaped
 		}
 		lines = append(lines, escaped)
