@@ -42,8 +42,9 @@ func decodeMessage(fields message, data []byte, depth int) (node, error) {
 	return object, nil
 }
 
-// addEmbedded adds an embedded message's fields to its parent. Both count from 1, so the unknown field 31 of
-// the embedded field 2 is named "2.31".
+// addEmbedded adds the fields of an embedded message to its parent. An unknown field is named by its number, and the
+// numbers of the two messages would collide. So the unknown field 31 of the message that is embedded as field 2 gets
+// the name "2.31".
 func addEmbedded(parent *node, number protowire.Number, embedded node) {
 	for _, child := range embedded.children {
 		if child.key[0] >= '0' && child.key[0] <= '9' {
@@ -53,14 +54,14 @@ func addEmbedded(parent *node, number protowire.Number, embedded node) {
 	}
 }
 
-// decodeField returns null for a field that is not set.
+// decodeField decodes the records of one field. It returns a null node if the field is not set.
 func decodeField(f field, records []record, depth int) (node, error) {
 	switch {
 	case f.shape == listOf:
 		return decodeList(f.typeName, records, depth)
 	case f.shape == mapOf:
 		return decodeMap(f.typeName, records, depth)
-	case len(records) > 1: // Kubernetes never writes this, and to show one would hide the other
+	case len(records) > 1: // Kubernetes never repeats a single field, and showing one value would hide the other
 		return node{}, errRepeated
 	}
 	value, err := decodeValue(f.typeName, records[0], depth)
@@ -167,7 +168,8 @@ func decodeIntOrString(data []byte) (node, error) {
 	return integer(tuple[1]), nil
 }
 
-// decodeStrings reads a list that is wrapped in a message, because a map's value cannot be repeated.
+// decodeStrings decodes a list of strings that is wrapped in a message. Kubernetes uses that for the values of a map,
+// which protobuf does not allow to be repeated fields.
 func decodeStrings(data []byte, depth int) (node, error) {
 	records, err := readRecords(data)
 	if err != nil {
@@ -176,7 +178,7 @@ func decodeStrings(data []byte, depth int) (node, error) {
 	return decodeList("string", records, depth)
 }
 
-// guessField shows a field that the table lacks.
+// guessField decodes a field that the table lacks, by guessing its type.
 func guessField(records []record, depth int) node {
 	if len(records) == 1 {
 		return guessValue(records[0], depth)
@@ -188,8 +190,11 @@ func guessField(records []record, depth int) node {
 	return list
 }
 
-// guessValue tells strings from messages, which the wire format does not. Many words are also valid messages, so text
-// wins. The exception is text that begins with a line feed, which is also the tag of a delimited field 1.
+// guessValue decodes a record of an unknown field. The wire format does not distinguish a string from a nested message,
+// and many ordinary words are also valid messages. So guessValue treats printable data as a string.
+//
+// It tries to decode a message only if the data has unprintable bytes or begins with a line feed. A line feed is also
+// the tag of a length-delimited field 1, with which a message often begins.
 func guessValue(r record, depth int) node {
 	if r.wireType != delimited {
 		return integer(r)

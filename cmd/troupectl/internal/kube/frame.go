@@ -22,17 +22,18 @@ const (
 	algorithmNone    = 0
 	algorithmDeflate = 1
 
-	// inflatedBytesMax bounds what a crafted frame can cost. Kubernetes 1.38 compresses no value above 1.5 MiB.
+	// inflatedBytesMax limits the size of a decompressed value, and so the memory that a crafted frame can use. Kubernetes
+	// 1.38 compresses no value above 1.5 MiB.
 	inflatedBytesMax = 4 << 20
 )
 
-// ErrUnknownCompression is returned for a frame of a later Kubernetes.
+// ErrUnknownCompression is returned for a frame with an unknown algorithm, which a later Kubernetes may have written.
 var ErrUnknownCompression = errors.New("it is compressed by Kubernetes with an unknown algorithm")
 
 func isFramed(value []byte) bool { return bytes.HasPrefix(value, []byte(framePrefix)) }
 
-// Inflate returns the content of a compressed value, and any other value as it is. With an error it also returns the
-// value as it is.
+// Inflate returns the content of a value that Kubernetes has compressed. It returns any other value unchanged. If it
+// fails, it returns the unchanged value together with the error.
 func Inflate(value []byte) ([]byte, error) {
 	if !isFramed(value) {
 		return value, nil

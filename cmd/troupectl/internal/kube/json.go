@@ -6,8 +6,9 @@ import (
 	"strconv"
 )
 
-// decodeJSON reads a message that wraps a document, such as a ControllerRevision's data or a set of managed fields.
-// Kubernetes allows other formats than JSON there, so those are no damage.
+// decodeJSON decodes a protobuf message that wraps a JSON document, such as a ControllerRevision's data or a set of
+// managed fields. Kubernetes also allows other formats there, so a document that is not JSON is shown as a string and
+// is not an error.
 func decodeJSON(data []byte, depth int) (node, error) {
 	tuple, err := readTuple(data, delimited)
 	if err != nil || len(tuple[0].data) == 0 {

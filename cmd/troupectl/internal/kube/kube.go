@@ -1,8 +1,9 @@
-// Package kube shows the objects that Kubernetes stores as YAML, with the names and forms that kubectl prints.
+// Package kube decodes the objects that Kubernetes stores in etcd into YAML, with the field names and formats that
+// kubectl prints.
 //
-// Kubernetes stores its built-in kinds as protobuf, which has numbers in place of field names. Its Go types would add
-// 15 modules to the build, so the names come from a generated table. A field that the table lacks appears by its
-// number. Custom resources are stored as JSON, and need no decoding.
+// Kubernetes stores its built-in kinds as protobuf, which has numbers in place of field names. Importing Kubernetes' Go
+// types would add 15 modules to the build, so the names come from a generated table instead. A field that the table
+// lacks is shown with its number. Custom resources are stored as JSON, and need no decoding.
 package kube
 
 import (
@@ -18,13 +19,14 @@ const (
 	objectPrefix    = "k8s\x00"
 	encryptedPrefix = "k8s:enc:"
 
-	// depthMax bounds the nesting of an object, and with it the stack. A Deployment has about 15 levels.
+	// depthMax limits how deeply an object may be nested, and so how deep the decoder recurses. A Deployment has about 15
+	// levels.
 	depthMax = 100
-	// yamlBytesMax bounds the output, which indentation can make a hundred times as large as the value.
+	// yamlBytesMax limits the size of the YAML, which indentation can make a hundred times as large as the stored value.
 	yamlBytesMax = 16 << 20
 )
 
-// The reasons why a value of Kubernetes cannot be decoded.
+// These errors are the reasons why a value that Kubernetes has stored cannot be decoded.
 var (
 	ErrEncrypted = errors.New("it is encrypted by Kubernetes")
 	ErrDamaged   = errors.New("it is a damaged Kubernetes object")
@@ -33,20 +35,22 @@ var (
 
 var encryptionProvider = regexp.MustCompile(`^` + encryptedPrefix + `(\w{1,20}):v\d+:([\w.-]{1,100}):`)
 
-// Decode returns an object as YAML, and any other value as it is, but inflated. With an error it returns the stored
-// value.
+// Decode returns a Kubernetes object as YAML. Any other value is returned unchanged, except that it is decompressed if
+// Kubernetes has compressed it. If Decode fails, it returns the stored value together with the error.
 func Decode(value []byte) ([]byte, error) {
 	decoded, _, err := DecodeWithEscaped(value)
 	return decoded, err
 }
 
-// Escaped is a string that a decoded value shows with escapes or in base64, from a byte offset on.
+// Escaped describes a string that the YAML shows with escapes or in base64. Offset is the byte offset in the YAML at
+// which the string begins, and Text is the original string.
 type Escaped struct {
 	Offset int
 	Text   string
 }
 
-// DecodeWithEscaped is Decode, and also returns the strings that the YAML does not show as they are, in its order.
+// DecodeWithEscaped is like Decode, but also returns the strings that do not appear literally in the YAML, in the order
+// of their offsets.
 func DecodeWithEscaped(value []byte) ([]byte, []Escaped, error) {
 	if bytes.HasPrefix(value, []byte(encryptedPrefix)) {
 		if match := encryptionProvider.FindSubmatch(value); match != nil {
@@ -72,8 +76,11 @@ func DecodeWithEscaped(value []byte) ([]byte, []Escaped, error) {
 	return out.Bytes(), out.escaped, nil
 }
 
-// Describe returns an object's kind, "encrypted" or "damaged". It returns "compressed" for any other value in a frame,
-// and "" for the rest. It decodes only the envelope.
+// Describe returns a short label for a stored value, and decodes only an object's envelope for that. The label is:
+//   - the kind of a Kubernetes object, such as "Pod";
+//   - "encrypted" or "damaged" for a value that cannot be decoded for that reason;
+//   - "compressed" for any other value in Kubernetes' compression frame;
+//   - "" for all other values.
 func Describe(value []byte) string {
 	if bytes.HasPrefix(value, []byte(encryptedPrefix)) {
 		return "encrypted"
@@ -97,7 +104,8 @@ func Describe(value []byte) string {
 var managedFields = regexp.MustCompile(
 	`\AapiVersion: .*\nkind: .*\nmetadata:\n(?: .*\n|\n)*?(  managedFields:\n(?:  [- ] .*\n|\n)+)`)
 
-// CutManagedFields splits the YAML of Decode around the lines of metadata.managedFields. Without any, all is before.
+// CutManagedFields splits the YAML from Decode into the lines of metadata.managedFields, and the text before and after
+// them. If the object has no managedFields, the whole YAML is returned as before.
 func CutManagedFields(yaml []byte) (before, managed, after []byte) {
 	match := managedFields.FindSubmatchIndex(yaml)
 	if match == nil {
@@ -106,7 +114,7 @@ func CutManagedFields(yaml []byte) (before, managed, after []byte) {
 	return yaml[:match[2]], yaml[match[2]:match[3]], yaml[match[3]:]
 }
 
-// envelope is Kubernetes' runtime.Unknown, which follows objectPrefix.
+// envelope is Kubernetes' message runtime.Unknown, which follows objectPrefix in a stored value and wraps the object.
 type envelope struct {
 	apiVersion, kind string
 	object           []byte
@@ -130,7 +138,8 @@ func openEnvelope(value []byte) (envelope, error) {
 	return e, nil
 }
 
-// unknownKind is what all kinds have in common by convention.
+// unknownKind has the fields for decoding a kind that the table lacks. By convention, field 1 of every kind is its
+// metadata.
 var unknownKind = message{1: {name: "metadata", typeName: "meta/v1.ObjectMeta"}}
 
 func decodeObject(value []byte) (node, error) {
@@ -139,7 +148,7 @@ func decodeObject(value []byte) (node, error) {
 		return node{}, err
 	}
 	fields := table()[e.apiVersion+"."+e.kind]
-	known := fields[1] == unknownKind[1] // the table also has messages that are no kinds
+	known := fields[1] == unknownKind[1] // the table also has messages that are not kinds
 	if !known {
 		fields = unknownKind
 	}
@@ -156,5 +165,5 @@ func decodeObject(value []byte) (node, error) {
 	return object, nil
 }
 
-// leading ranks the fields that come first, as in a manifest.
+// leading gives the sort order of the top-level fields that come first in the YAML, as they do in a manifest.
 var leading = map[string]int{"apiVersion": -3, "kind": -2, "metadata": -1}

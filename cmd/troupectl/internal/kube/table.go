@@ -9,18 +9,19 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// tableText has a line for each message: its name, and then NUMBER:NAME:TYPE for each field. A kind's message is named
-// APIVERSION.KIND. TYPE is a shape, followed by the name of a message or of a type that decodeValue knows.
+// tableText describes Kubernetes' protobuf messages, one on each line. A line has the message's name, followed by
+// NUMBER:NAME:TYPE for each field. The message of a kind is named APIVERSION.KIND. TYPE is a shape, followed by the
+// name of a message or of a type that decodeValue handles.
 //
 //go:embed table.txt
 var tableText string
 
-// shape says how a field holds its values. It is empty for a single value.
+// shape tells how a field holds its values, such as in a list or a map. It is empty for a plain single value.
 type shape string
 
 const (
-	// omitZero is a single value that Kubernetes stores even if it is not set. In other fields a zero has a meaning,
-	// as in "replicas: 0".
+	// omitZero marks a single value that Kubernetes stores even if it is not set, so a zero value is left out of the YAML.
+	// In other fields a zero has a meaning, as in "replicas: 0".
 	omitZero shape = "?"
 	listOf   shape = "[]"
 	mapOf    shape = "{}"
@@ -35,7 +36,8 @@ type field struct {
 
 type message map[protowire.Number]field
 
-// table is parsed at its first use, since most commands never meet an object.
+// table returns the messages of tableText by their name. It parses the text on first use, because most commands never
+// decode an object.
 var table = sync.OnceValue(func() map[string]message {
 	messages := map[string]message{}
 	for line := range strings.Lines(tableText) {

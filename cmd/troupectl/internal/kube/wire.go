@@ -19,7 +19,8 @@ var (
 	errRepeated  = errors.New("a field appears twice")
 )
 
-// record is one occurrence of a field in protobuf's wire format. It has data if it is delimited, or else an integer.
+// record is one occurrence of a field in protobuf's wire format. A length-delimited record has its value in data, and
+// any other record in integer.
 type record struct {
 	number   protowire.Number
 	wireType protowire.Type
@@ -27,7 +28,7 @@ type record struct {
 	data     []byte
 }
 
-// readRecords returns a message's records, sorted by number. Those of one field keep their order.
+// readRecords returns a message's records, sorted by field number. The records of a repeated field keep their order.
 func readRecords(data []byte) ([]record, error) {
 	var records []record
 	for len(data) > 0 {
@@ -48,7 +49,7 @@ func readRecords(data []byte) ([]record, error) {
 			var integer uint32
 			integer, size = protowire.ConsumeFixed32(data)
 			r.integer = uint64(integer)
-		default: // Kubernetes has no groups
+		default: // Kubernetes does not use protobuf groups
 			return nil, errMalformed
 		}
 		if size < 0 {
@@ -61,7 +62,7 @@ func readRecords(data []byte) ([]record, error) {
 	return records, nil
 }
 
-// cutField splits sorted records after those of the first field.
+// cutField splits sorted records into the records of the first field, and the rest.
 func cutField(records []record) (first, rest []record) {
 	n := 1
 	for n < len(records) && records[n].number == records[0].number {
@@ -70,7 +71,8 @@ func cutField(records []record) (first, rest []record) {
 	return records[:n], records[n:]
 }
 
-// readTuple returns a message's fields 1, 2 and so on, which must have the given types. A missing one is zero.
+// readTuple returns the records of a message's fields 1, 2 and so on, which must have the given wire types. A missing
+// field gets a record with a zero value.
 func readTuple(data []byte, types ...protowire.Type) ([]record, error) {
 	records, err := readRecords(data)
 	if err != nil {

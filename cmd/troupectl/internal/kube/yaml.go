@@ -11,8 +11,9 @@ import (
 	"unicode/utf8"
 )
 
-// The YAML libraries write a whole file in a ConfigMap as one quoted string if any of its lines ends in a blank. Diffs
-// and searches work by lines, so this file writes the YAML itself. The fuzz tests read it back with a library.
+// This file writes the YAML itself, because diffs and searches work line by line. If any line of a file in a ConfigMap
+// ends in a blank, the YAML libraries write that whole file as one quoted string. The fuzz tests check the output by
+// reading it back with a library.
 
 type nodeKind uint8
 
@@ -44,7 +45,7 @@ func (n *node) sortKeys() {
 	slices.SortStableFunc(n.children, func(a, b node) int { return strings.Compare(a.key, b.key) })
 }
 
-// yamlWriter stops early once it is full.
+// yamlWriter writes nodes as YAML. It stops writing once the output exceeds yamlBytesMax.
 type yamlWriter struct {
 	bytes.Buffer
 	escaped []Escaped
@@ -86,7 +87,7 @@ func (w *yamlWriter) entry(n node, level int) {
 		w.value(n, level+1)
 		return
 	}
-	if n.kind == mapNode { // a list's dashes stand below its key, as with kubectl
+	if n.kind == mapNode { // a list is not indented below its key, as in kubectl's output
 		level++
 	}
 	w.WriteString(":\n")
@@ -94,7 +95,7 @@ func (w *yamlWriter) entry(n node, level int) {
 	w.collection(n, level)
 }
 
-// value continues the current line, and indents any further ones.
+// value writes n, beginning on the current line. It indents any further lines to level.
 func (w *yamlWriter) value(n node, level int) {
 	switch {
 	case len(n.children) > 0:
@@ -121,7 +122,8 @@ func (w *yamlWriter) value(n node, level int) {
 	}
 }
 
-// block writes a literal block. Its header gives the indentation if the first line hides it, and the final line feeds.
+// block writes s as a literal block. The block's header states the indentation if a parser could not infer it from the
+// first line. The header also states whether s ends in no line feed, or in several.
 func (w *yamlWriter) block(s string, level int) {
 	w.WriteString("|")
 	if strings.ContainsAny(s[:1], " \t\n") {
@@ -145,8 +147,9 @@ func (w *yamlWriter) block(s string, level int) {
 	}
 }
 
-// escapedLines writes a string that fits no block. One with several lines, such as a file with carriage returns, keeps
-// them: within double quotes, a backslash continues a line.
+// escapedLines writes a string that cannot be written as a literal block. If the string has several lines, as a file
+// with carriage returns does, each of them gets its own line in the YAML. That is possible because a backslash
+// continues a line inside double quotes.
 func (w *yamlWriter) escapedLines(s string, level int) {
 	if !strings.Contains(s, "\n") || !utf8.ValidString(s) {
 		w.WriteString(quote(s) + "\n")
@@ -159,7 +162,7 @@ func (w *yamlWriter) escapedLines(s string, level int) {
 		}
 		w.WriteString("\\\n")
 		w.indent(level)
-		if line[0] == ' ' { // or it would count as indentation
+		if line[0] == ' ' { // an unescaped leading space would count as indentation
 			w.WriteString(`\`)
 		}
 		quoted := strconv.Quote(line)
@@ -172,7 +175,8 @@ func needsEscape(r rune) bool {
 	return r == utf8.RuneError || !unicode.IsGraphic(r) && r != '\n' && r != '\t'
 }
 
-// quote returns a string on one line, with as few escapes as possible, so that a search finds its text.
+// quote returns s as a YAML scalar on one line. It uses as few escapes as possible, so that a search of the YAML finds
+// the original text.
 func quote(s string) string {
 	switch {
 	case !utf8.ValidString(s):
