@@ -14,11 +14,12 @@ import (
 
 const completionsMax = 10000
 
-// suggestKeys completes a key up to its next slash. It skips over the keys below a suggested prefix.
+// suggestKeys returns the shell completions for a partly typed key. Each completion ends at the key's next slash, and
+// the keys below such a prefix are skipped rather than read.
 func suggestKeys(ctx context.Context, c *clientv3.Client, typed string) ([]string, cobra.ShellCompDirective) {
 	var words []string
 	query := listing.Query{Prefix: typed, Limit: completionsMax, Budget: time.Second}
-	page, _ := listing.List(ctx, c, query, clientv3.WithSerializable()) // after an error, it has what was read
+	page, _ := listing.List(ctx, c, query, clientv3.WithSerializable()) // after an error, page has the entries read so far
 	for _, entry := range page.Entries {
 		if cli.ShellSafe(entry.Name) {
 			words = append(words, entry.Name)

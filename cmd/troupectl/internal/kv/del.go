@@ -13,7 +13,8 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-// rangeDelay is the time to interrupt "del a b", which is easily mistaken for deleting two keys.
+// rangeDelay is how long "del a b" waits, so that the user can interrupt it. That command deletes a whole range, but is
+// easily mistaken for deleting two keys.
 const rangeDelay = 2 * time.Second
 
 // Del returns the del command.

@@ -14,7 +14,8 @@ import (
 	"troupe/cmd/troupectl/internal/search"
 )
 
-// find prints what it has after findPageKeys or findPageTime, and goes on.
+// find searches page by page, and prints each page at once. A page ends after findPageKeys matching keys or after
+// findPageTime.
 const (
 	findPageKeys = 1000
 	findPageTime = 200 * time.Millisecond
@@ -34,7 +35,7 @@ type foundLine struct {
 	Text   string `json:"text"`
 }
 
-// finder is one run of find.
+// finder holds the flags and the state of one run of find.
 type finder struct {
 	env            *cli.Env
 	query          search.Query
@@ -151,7 +152,8 @@ func (f *finder) print(matches []search.Match, revision int64) error {
 	})
 }
 
-// report says what the search has left out, so that nobody takes an empty result for more than it shows.
+// report prints to stderr what the search has left out, so that nobody takes an empty result as proof that the text is
+// nowhere. It returns an error if the user's decoder has failed on a value.
 func (f *finder) report(s *search.Search) error {
 	if f.printed == 0 || f.env.Terminal() {
 		fmt.Fprintf(f.env.Err, "Matching keys at revision %d: %d of %d.\n", s.Revision, f.printed, s.Searched)

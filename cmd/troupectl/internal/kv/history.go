@@ -21,10 +21,11 @@ import (
 	"troupe/cmd/troupectl/internal/values"
 )
 
-// unaskedTimesTimeout is how long a silent endpoint may delay the times that a terminal gets without a flag.
+// unaskedTimesTimeout limits the wait for the revisions' times if the user has not asked for them. history shows the
+// times on a terminal by default, and an unresponsive endpoint should not delay the output for long.
 const unaskedTimesTimeout = time.Second
 
-// history is one run of the command.
+// history holds the flags and the state of one run of the history command.
 type history struct {
 	env                 *cli.Env
 	client              *clientv3.Client
@@ -39,7 +40,8 @@ type history struct {
 	since   time.Time
 	times   times.Table
 	remarks []string
-	// compacted is the oldest revision that the cluster has, once a compaction has been met.
+	// compacted is the cluster's compact revision, which is the oldest revision that it still has. It is 0 until this run
+	// has come across a compaction.
 	compacted int64
 }
 
@@ -124,7 +126,9 @@ func (h *history) run(ctx context.Context, timesIfKnown bool) error {
 		h.readTimes(ctx, unaskedTimesTimeout)
 		h.showTimes = h.times.Known()
 	}
-	if h.showRevert && h.from > 1 { // a watch that begins right at a compaction does not report it
+	// A revert needs the revision before the change, so check whether that is compacted. A watch that begins exactly at
+	// the compact revision does not report the compaction.
+	if h.showRevert && h.from > 1 {
 		_, err := h.get(ctx, h.key, clientv3.WithCountOnly(), clientv3.WithRev(h.from-1))
 		if errors.Is(err, rpctypes.ErrCompacted) {
 			h.compacted = h.from
@@ -147,7 +151,8 @@ func (h *history) run(ctx context.Context, timesIfKnown bool) error {
 	return h.display.Err()
 }
 
-// readTimes also turns --since into the first revision.
+// readTimes reads the times at which the revisions were written. With --since, it also sets h.from to the first
+// revision to list.
 func (h *history) readTimes(ctx context.Context, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -191,7 +196,8 @@ func (h *history) get(ctx context.Context, key string, o ...clientv3.OpOption) (
 	return h.client.Get(ctx, key, append(o, clientv3.WithRange(h.end))...)
 }
 
-// printRemains prints the values that a compaction has kept, which no watch returns.
+// printRemains prints the puts from before the compaction whose values the compaction has kept. No watch returns those
+// puts, so it reads the keys at the compact revision.
 func (h *history) printRemains(ctx context.Context, cut compactedError) error {
 	if h.deletions {
 		return nil

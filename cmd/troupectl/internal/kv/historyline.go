@@ -12,7 +12,8 @@ import (
 	"troupe/cmd/troupectl/internal/times"
 )
 
-// change is a line of the output, with the field names of `backup log`. The fields after Value each need a flag.
+// change is one line of history's output. Its JSON has the same field names as `troupectl backup log`. Each field after
+// Value is set only with a certain flag.
 type change struct {
 	Revision  int64  `json:"revision"`
 	Operation string `json:"operation"`
@@ -20,7 +21,7 @@ type change struct {
 	Value     []byte `json:"value,omitempty"`
 
 	times.Span
-	// TimeUnknown marks a change that --since lists although it may be older.
+	// TimeUnknown marks a change whose time is unknown. With --since, such a change is listed although it may be older.
 	TimeUnknown bool `json:"time_unknown,omitempty"`
 
 	Kind    changes.Kind `json:"kind,omitempty"`
@@ -28,7 +29,8 @@ type change struct {
 	Revert  string       `json:"revert,omitempty"`
 }
 
-// when is the time column. Under --since, "before 14:01:20" would read as if the change were within the period.
+// when returns the text for the time column. It shows no bound for a change with TimeUnknown, because with --since,
+// "before 14:01:20" would suggest that the change lies within the requested period.
 func (c change) when(now time.Time) string {
 	if c.TimeUnknown {
 		return times.Span{}.Text(now)
@@ -36,8 +38,8 @@ func (c change) when(now time.Time) string {
 	return c.Text(now)
 }
 
-// printChange adds the time and the revert command, if they are wanted. text is the last column, and below has further
-// lines.
+// printChange prints one change, with its time and its revert command if the flags ask for them. text goes into the
+// last column, and below is printed on the lines underneath.
 func (h *history) printChange(c change, text, below string) error {
 	if h.showTimes {
 		c.Span = h.times.Of(c.Revision)
@@ -88,7 +90,7 @@ func (h *history) printColumns(w io.Writer, revision, when, operation, count, te
 	fmt.Fprintln(w, text)
 }
 
-// remark keeps a sentence for the end of the output, where a long list does not scroll it away.
+// remark saves a sentence to be printed at the end of the output, where a long list cannot scroll it out of view.
 func (h *history) remark(sentence string) {
 	if sentence != "" && !slices.Contains(h.remarks, sentence) {
 		h.remarks = append(h.remarks, sentence)

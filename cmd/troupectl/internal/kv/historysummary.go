@@ -42,7 +42,8 @@ func (h *history) printSummary(ctx context.Context, last int64) error {
 	return nil
 }
 
-// summarize applies --deletions before it groups by key, or a key that was created again would hide its deletion.
+// summarize collects the last change of each key, up to the revision last. With --deletions, it filters the events
+// before grouping them by key. Otherwise a key that was deleted and created again would not be listed.
 func (h *history) summarize(ctx context.Context, last int64) (*changes.Summary, error) {
 	if !h.deletions {
 		return Summarize(ctx, h.env, h.client, h.key, h.end, changes.Period{First: h.from, Last: last}, 0)
@@ -58,11 +59,12 @@ func (h *history) summarize(ctx context.Context, last int64) (*changes.Summary, 
 	return &summary, err
 }
 
-// readDiff reads the values around a key's last change, since a summary keeps none.
+// readDiff returns the diff for a key's last change. It has to read the values before and after that change, because a
+// summary stores no values.
 func (h *history) readDiff(ctx context.Context, key changes.Key, last int64) (_ string, err error) {
 	after := &mvccpb.KeyValue{Key: []byte(key.Name)}
 	if key.Kind != changes.Deleted {
-		after, err = h.readAt(ctx, key.Name, last) // the change's own revision may be compacted
+		after, err = h.readAt(ctx, key.Name, last) // read at last, because the change's own revision may be compacted
 		if err != nil {
 			return "", err
 		}
@@ -74,7 +76,7 @@ func (h *history) readDiff(ctx context.Context, key changes.Key, last int64) (_ 
 	return h.diff(ctx, &mvccpb.Event{Kv: after, PrevKv: before}), nil
 }
 
-// readAt returns nil if the key did not exist.
+// readAt returns the key's version at revision, or nil if the key did not exist then.
 func (h *history) readAt(ctx context.Context, key string, revision int64) (*mvccpb.KeyValue, error) {
 	ctx, cancel := h.env.Timeout(ctx)
 	defer cancel()

@@ -1,4 +1,5 @@
-// Package kv implements put, get, del, txn and watch, with etcdctl's flags and output, and history and ls.
+// Package kv implements troupectl's commands for keys. put, get, del, txn and watch have the same flags and output as
+// in etcdctl. The package also has history, ls, find and who-can.
 package kv
 
 import (
@@ -26,7 +27,8 @@ func (s *selection) addFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&s.fromKey, "from-key", false, "KEY and all keys that sort after it")
 }
 
-// bounds interprets the arguments KEY [END].
+// bounds returns the key and the range end that the arguments KEY [END] select, given the flags --prefix and
+// --from-key.
 func (s *selection) bounds(args []string) (key, end string, err error) {
 	key, open := args[0], s.prefix || s.fromKey
 	switch {
@@ -65,7 +67,7 @@ func printPairs(e *cli.Env, w io.Writer, pairs ...*mvccpb.KeyValue) {
 	}
 }
 
-// decodePairs replaces each value with what the decoder makes of it. It skips nil pairs.
+// decodePairs replaces the value of each pair with its decoded form. It skips nil pairs.
 func decodePairs(ctx context.Context, e *cli.Env, display *values.Display, pairs ...*mvccpb.KeyValue) {
 	for _, pair := range pairs {
 		if pair != nil {

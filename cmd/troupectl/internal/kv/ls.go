@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// ls prints what it has after lsPageEntries or lsPageTime, and goes on.
+	// ls lists page by page, and prints each page at once. A page ends after lsPageEntries entries or after lsPageTime.
 	lsPageEntries = 4000
 	lsPageTime    = 500 * time.Millisecond
 	lsLine        = "%-9v %-12v %-9v %s\n"
@@ -29,7 +29,7 @@ type lsEntry struct {
 	Version     int64  `json:"version,omitempty"`
 }
 
-// lister is one run of ls.
+// lister holds the flags and the state of one run of ls.
 type lister struct {
 	env            *cli.Env
 	query          listing.Query

@@ -81,7 +81,7 @@ func printEvents(e *cli.Env, r *pb.WatchResponse) error {
 	})
 }
 
-// pairFields skips nil pairs.
+// pairFields prints the pairs for -w fields, with prefix in front of each field name. It skips nil pairs.
 func pairFields(f cli.Fields, prefix string, pairs ...*mvccpb.KeyValue) {
 	for _, pair := range pairs {
 		if pair == nil {

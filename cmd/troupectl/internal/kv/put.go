@@ -74,7 +74,8 @@ func (p *putFlags) op(_ context.Context, _ *cli.Env, args []string) (clientv3.Op
 	return clientv3.OpPut(args[0], value, opts...), nil
 }
 
-// write sends a put or a del by itself.
+// write builds a put or a del from its flags and arguments, and sends it as a request of its own, outside a
+// transaction.
 func write(ctx context.Context, e *cli.Env, flags operation, args []string) (clientv3.OpResponse, error) {
 	op, err := flags.op(ctx, e, args)
 	if err != nil {

@@ -49,7 +49,8 @@ func runTxn(ctx context.Context, e *cli.Env, interactive bool) error {
 	return showTxn(e, (*pb.TxnResponse)(r))
 }
 
-// txnView is the JSON of a transaction. The generated types have no JSON names for the kinds of result.
+// txnView is the JSON form of a transaction's response. It is needed because the generated protobuf types have no JSON
+// names for the kinds of result.
 type txnView struct {
 	*pb.TxnResponse
 	Responses []wrappedResult `json:"responses,omitempty"`
@@ -57,7 +58,7 @@ type txnView struct {
 
 type wrappedResult struct{ Response result }
 
-// result has one field set.
+// result is the result of one operation in a transaction. Exactly one of its fields is set.
 type result struct {
 	Range  *pb.RangeResponse       `json:"response_range,omitempty"`
 	Put    *pb.PutResponse         `json:"response_put,omitempty"`

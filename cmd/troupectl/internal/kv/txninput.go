@@ -24,7 +24,8 @@ type transaction struct {
 	success, failure []clientv3.Op
 }
 
-// readTransaction insists on the last empty line, because input that was cut short must not run in part.
+// readTransaction reads the three parts of a transaction from standard input. It requires the empty line after the last
+// part too, so that input which was cut off does not run as a partial transaction.
 func readTransaction(ctx context.Context, e *cli.Env, prompts io.Writer) (transaction, error) {
 	var t transaction
 	addComparison := func(line string) error {
@@ -74,21 +75,24 @@ func readTransaction(ctx context.Context, e *cli.Env, prompts io.Writer) (transa
 	return t, nil
 }
 
-// trailingBytesMax ends the search for an operation in an endless input.
+// trailingBytesMax limits how much input after the transaction is searched for a further operation, because the input
+// may never end.
 const trailingBytesMax = 1 << 20
 
-// operationFollows reports whether a further operation has arrived. A doubled empty line causes that: it turns the
-// operations for success into those for failure. Other text, such as a comment, is ignored as in etcdctl.
+// operationFollows reports whether the input that has already arrived contains a further operation after the end of the
+// transaction. That happens if the user has doubled an empty line, which turns the success operations into failure
+// operations. Other trailing text, such as a comment, is ignored, as etcdctl does.
 func operationFollows(in *bufio.Reader, source io.Reader) bool {
 	for line := range strings.Lines(arrivedText(in, source)) {
-		if newOperation(strings.Fields(line)) != nil { // the rest of the line may be on its way
+		if newOperation(strings.Fields(line)) != nil { // check only the start, because the line may be incomplete
 			return true
 		}
 	}
 	return false
 }
 
-// arrivedText never waits, since a caller may keep the input open for the result.
+// arrivedText returns the input that can be read without blocking. It must not wait for more, because the calling
+// program may keep the input open until it has the result.
 func arrivedText(in *bufio.Reader, source io.Reader) string {
 	var text []byte
 	for len(text) < trailingBytesMax && (in.Buffered() > 0 || readable(source)) {
@@ -101,7 +105,7 @@ func arrivedText(in *bufio.Reader, source io.Reader) string {
 	return string(text)
 }
 
-// parseComparison reads TARGET("KEY") OPERATOR "OPERAND".
+// parseComparison parses a line of the form TARGET("KEY") OPERATOR "OPERAND".
 func parseComparison(line string) (clientv3.Cmp, error) {
 	target, rest, _ := strings.Cut(line, "(")
 	key, rest, hasKey := cutQuoted(rest)
@@ -136,13 +140,15 @@ func parseComparison(line string) (clientv3.Cmp, error) {
 	return clientv3.Compare(subject, operator, number), nil
 }
 
-// operation holds the flags of put, get or del, and makes a request of them and of one or two arguments.
+// operation holds the flags of put, get or del. bind registers those flags, and op builds a request from them and from
+// one or two arguments.
 type operation interface {
 	bind(*cli.Env, *cobra.Command)
 	op(ctx context.Context, e *cli.Env, args []string) (clientv3.Op, error)
 }
 
-// newOperation returns nil unless the words begin with an operation's name and an argument.
+// newOperation returns the operation that the first word names. It returns nil unless that word is put, get or del, and
+// at least one more word follows.
 func newOperation(words []string) operation {
 	if len(words) < 2 {
 		return nil

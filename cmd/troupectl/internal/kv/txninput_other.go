@@ -4,5 +4,5 @@ package kv
 
 import "io"
 
-// readable reports whether a read is known not to wait, which takes poll(2).
+// readable always returns false on this platform. Finding out whether a read would block needs poll(2).
 func readable(io.Reader) bool { return false }

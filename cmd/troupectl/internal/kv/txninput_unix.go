@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// readable reports whether a read is known not to wait.
+// readable reports whether a read from source is known not to block.
 func readable(source io.Reader) bool {
 	file, ok := source.(*os.File)
 	if !ok {

@@ -73,7 +73,7 @@ func (f *watchFlags) bind(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.progress, "progress-notify", false, "print the member's periodic progress reports")
 }
 
-// watcher returns the watcher for a parsed command line. The caller gives it a client.
+// watcher returns the watcher for a parsed command line. The caller must set the watcher's client.
 func (f *watchFlags) watcher(ctx context.Context, e *cli.Env, cmd *cobra.Command) (*watcher, error) {
 	args, hook := splitWatchArgs(cmd.Flags().Args(), cmd.ArgsLenAtDash())
 	if err := cli.Args(1, 2)(cmd, args); err != nil {
@@ -100,7 +100,8 @@ func (f *watchFlags) watcher(ctx context.Context, e *cli.Env, cmd *cobra.Command
 	}}, nil
 }
 
-// decoded applies the decoder to a copy, because the watch's command gets the stored values.
+// decoded returns r with its values decoded for display. It decodes a copy, because the COMMAND that watch runs for
+// each event must get the stored values.
 func (f *watchFlags) decoded(ctx context.Context, e *cli.Env, r *pb.WatchResponse) *pb.WatchResponse {
 	if !f.display.Decodes(e) {
 		return r

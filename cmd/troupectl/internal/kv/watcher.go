@@ -22,13 +22,15 @@ import (
 
 const (
 	resumeDelay = 250 * time.Millisecond
-	// progressInterval is how often a watch asks for its revision. Otherwise the watch of a quiet key would resume
-	// from its last event, which may have been compacted long ago.
+	// progressInterval is how often a watcher sends a progress request, to learn the current revision. Without that, the
+	// watch of a quiet key would resume from its last event, which may have been compacted long ago.
 	progressInterval = time.Second
-	// endInterval takes its place in a watch that ends. A member answers only once it has sent all earlier events.
+	// endInterval replaces progressInterval for a watcher that ends at a given revision. Such a watcher relies on the
+	// progress response to see that it is done, because a member sends that response only after all earlier events.
 	endInterval = 200 * time.Millisecond
-	// etcd's grpc-proxy answers no such request, and logs an error for each. So after silentIntervals without an answer,
-	// a watch that does not end asks only once in sparseIntervals, and one that ends says what it is waiting for.
+	// etcd's grpc-proxy never responds to a progress request, and logs an error for each. So a watcher changes its
+	// behavior after silentIntervals without a response. An endless watcher then sends a request only once in
+	// sparseIntervals. A watcher that ends at a given revision tells the user what it is waiting for.
 	silentIntervals = 25
 	sparseIntervals = 60
 )
@@ -43,26 +45,28 @@ func (e compactedError) Error() string {
 
 func (compactedError) Unwrap() error { return rpctypes.ErrCompacted }
 
-// watcher keeps one watch going across members. It uses the gRPC stream directly, because clientv3's watcher drops the
-// reason for a cancellation, and buffers without bound while the output is blocked.
+// watcher runs one watch, and resumes it on another member after a failure. It uses the gRPC stream directly, because
+// clientv3's watcher drops the reason for a cancellation, and buffers events without limit while the output is blocked.
 type watcher struct {
 	env     *cli.Env
 	client  *clientv3.Client
-	request *pb.WatchCreateRequest // its StartRevision is the first revision not yet delivered
+	request *pb.WatchCreateRequest // request.StartRevision is the first revision not yet delivered
 	deliver func(*pb.WatchResponse) error
-	// through, unless 0, is the revision after which the watch ends. It then gives up after --command-timeout of outage.
+	// through is the revision after which the watch ends, or 0 for an endless watch. A watch that ends also gives up once
+	// an outage has lasted for --command-timeout.
 	through int64
-	// verbose also delivers the watch's creation and every report of progress.
+	// verbose makes the watcher also deliver the response to the watch's creation, and every progress response.
 	verbose bool
 
 	established, interrupted bool
 	// progressWanted makes the watcher deliver the next reply to requestProgress.
 	progressWanted atomic.Bool
-	// unanswered counts the intervals since the last report of progress.
+	// unanswered counts the intervals since the last progress response.
 	unanswered atomic.Int64
 }
 
-// run watches until ctx ends or the watch cannot continue. Once established, it outlasts an outage of any length.
+// run watches until ctx ends, the watch has passed w.through, or an error occurs that a new stream would not fix. Once
+// an endless watch has been established, run keeps reconnecting through an outage of any length.
 func (w *watcher) run(ctx context.Context) error {
 	starting, cancel := w.env.Timeout(ctx)
 	defer func() { cancel() }()
@@ -80,7 +84,7 @@ func (w *watcher) run(ctx context.Context) error {
 			return err
 		case !w.established && starting.Err() != nil:
 			return w.env.Explain(ctx, "cannot start the watch")
-		case strings.Contains(err.Error(), "lost its permission"): // the next stream logs in, or reports the denial
+		case strings.Contains(err.Error(), "lost its permission"): // retry; the next stream logs in or is denied
 		case w.established && !w.interrupted:
 			w.interrupted = true
 			fmt.Fprintln(w.env.Err, "watch: the member stopped or lost its quorum; reconnecting")
@@ -89,8 +93,9 @@ func (w *watcher) run(ctx context.Context) error {
 	}
 }
 
-// Follow watches on one stream until that fails. It calls deliver when the watch is created, with each batch of events,
-// and when the member reports progress. next is the revision at which another stream would go on.
+// Follow watches on a single stream, and returns when that stream fails. It calls deliver when the watch is created,
+// for each batch of events, and for each progress response. next is the revision at which a new stream would have to
+// start.
 func Follow(ctx context.Context, e *cli.Env, client *clientv3.Client, request *pb.WatchCreateRequest,
 	deliver func(events []*clientv3.Event, next int64) error,
 ) error {
@@ -99,7 +104,7 @@ func Follow(ctx context.Context, e *cli.Env, client *clientv3.Client, request *p
 	return w.follow(ctx)
 }
 
-// Resumable reports whether a stream that has failed is worth opening again.
+// Resumable reports whether a stream that has failed with err may work if it is opened again.
 func Resumable(err error) bool {
 	code := status.Code(err)
 	return cli.Unavailable(err) || code == codes.Canceled || code == codes.Internal ||
@@ -108,7 +113,8 @@ func Resumable(err error) bool {
 		errors.Is(rpctypes.Error(err), rpctypes.ErrTooManyRequests)
 }
 
-// follow reads one stream until it fails. clientv3 logs in again for each stream.
+// follow opens one stream, and handles its responses until the stream fails or the watch has passed w.through. clientv3
+// logs in again for each new stream.
 func (w *watcher) follow(ctx context.Context) error {
 	// Without WithRequireLeader, a partitioned member would keep the stream open and send nothing.
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
@@ -119,7 +125,7 @@ func (w *watcher) follow(ctx context.Context) error {
 		return err
 	}
 	create := &pb.WatchRequest_CreateRequest{CreateRequest: w.request}
-	_ = stream.Send(&pb.WatchRequest{RequestUnion: create}) // Recv returns the cause of a failure
+	_ = stream.Send(&pb.WatchRequest{RequestUnion: create}) // if this fails, Recv returns the cause
 	interval := progressInterval
 	if w.through != 0 {
 		interval = endInterval
@@ -147,7 +153,8 @@ func (w *watcher) requestProgress(ctx context.Context, stream pb.Watch_WatchClie
 	}
 }
 
-// countInterval reports whether to request the progress in this interval.
+// countInterval counts one more interval without a progress response, and reports whether to send a progress request in
+// this interval.
 func (w *watcher) countInterval() bool {
 	n := w.unanswered.Add(1)
 	if w.through != 0 && n == silentIntervals {
@@ -175,13 +182,13 @@ func (w *watcher) handle(r *pb.WatchResponse) error {
 		if !w.verbose {
 			return nil
 		}
-	case len(r.Events) > 0: // a response holds whole revisions
+	case len(r.Events) > 0: // a revision is never split between responses
 		*next = r.Events[len(r.Events)-1].Kv.GetModRevision() + 1
 	default:
 		w.unanswered.Store(0)
-		*next = max(*next, r.Header.GetRevision()+1) // this member may lag behind the previous one
+		*next = max(*next, r.Header.GetRevision()+1) // never go back, if this member lags behind the previous one
 		if r.WatchId == clientv3.InvalidWatchID && !w.verbose && !w.progressWanted.Swap(false) {
-			return nil // the reply to requestProgress
+			return nil // the reply to requestProgress is not shown
 		}
 	}
 	return w.deliver(r)

@@ -25,7 +25,8 @@ type watchGroup struct {
 	fail     context.CancelCauseFunc
 }
 
-// watchInteractively starts a watch for each line of input. They go on after its end, until one of them fails.
+// watchInteractively starts a watch for each "watch" line on standard input. The watches continue after the input has
+// ended, until one of them fails.
 func watchInteractively(interrupt context.Context, e *cli.Env) error {
 	client, err := e.Client(interrupt)
 	if err != nil {

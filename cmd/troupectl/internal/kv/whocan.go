@@ -40,7 +40,7 @@ func whoCan(ctx context.Context, e *cli.Env, keys access.Keys) error {
 	if keys.Empty() {
 		return errors.New("END must sort after KEY")
 	}
-	client, err := e.Admin(ctx) // another cluster's users would be a wrong answer
+	client, err := e.Admin(ctx) // Admin rejects endpoints of several clusters, whose users may differ
 	if err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func printAccess(w io.Writer, r access.Report) {
 			roles = append(roles, []string{role.Name, strconv.Itoa(len(role.Users)), p.Type, p.Text(), string(p.Covers)})
 		}
 	}
-	if r.Single() { // each permission covers it
+	if r.Single() { // drop the column COVERS, because every permission covers the whole key
 		for i, row := range roles {
 			roles[i] = row[:len(row)-1]
 		}

@@ -10,7 +10,8 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-// readLine returns the next line without the space around it. A last line without a line break comes with io.EOF.
+// readLine returns the next line, without leading and trailing white space. If the last line has no line break, it is
+// returned together with io.EOF.
 func readLine(ctx context.Context, in *bufio.Reader) (string, error) {
 	line, err := cli.Interruptible(ctx, func() (string, error) { return in.ReadString('\n') })
 	return strings.TrimSpace(line), err
@@ -18,8 +19,8 @@ func readLine(ctx context.Context, in *bufio.Reader) (string, error) {
 
 const blanks = " \t\r\f"
 
-// splitWords splits a line at blanks. A word in double quotes has Go's escapes, and one in single quotes has none.
-// Quotes within a word are ordinary characters, so that {"a":1} needs no quoting.
+// splitWords splits a line into words at blanks. A word in double quotes may contain Go's escapes. A word in single
+// quotes is taken literally. A quote inside a word is an ordinary character, so that {"a":1} needs no quoting.
 func splitWords(line string) ([]string, error) {
 	var words []string
 	for {
@@ -49,7 +50,7 @@ func cutWord(line string) (word, rest string, ok bool) {
 	return line, "", true
 }
 
-// cutQuoted takes a Go string literal from the start of text.
+// cutQuoted parses a Go string literal at the start of text, and returns its value and the rest of text.
 func cutQuoted(text string) (value, rest string, ok bool) {
 	text = strings.TrimLeft(text, blanks)
 	literal, err := strconv.QuotedPrefix(text)
