@@ -17,18 +17,20 @@ import (
 const (
 	// RetryDelay is the pause before a request that failed for a transient reason is repeated.
 	RetryDelay = 100 * time.Millisecond
-	// firstTimeout is the wait for a member's answer before the next endpoint is tried. It doubles with each
-	// timeout, so that a cluster that is merely slow still gets to answer.
+	// firstTimeout is how long the first attempt at a renewal waits for a response, before the next endpoint is tried. The
+	// timeout doubles each time that it expires, so that a renewal can still succeed on a cluster that is merely slow.
 	firstTimeout = time.Second
 )
 
-// Renewer renews one lease over one stream, which ends with the client. clientv3's KeepAlive does not say when a
-// renewal was sent, and its KeepAliveOnce logs in each time.
+// Renewer renews one lease over one stream, which stays open until an attempt fails or the client is closed.
+//
+// clientv3's own methods do not fit. KeepAlive does not report when a renewal was sent, and KeepAliveOnce logs in again
+// for each renewal.
 type Renewer struct {
 	Client *clientv3.Client
 	ID     clientv3.LeaseID
 
-	stream    pb.Lease_LeaseKeepAliveClient // nil before the first attempt, and after one that failed
+	stream    pb.Lease_LeaseKeepAliveClient // nil before the first attempt, and after a failed attempt
 	endStream context.CancelFunc
 }
 
@@ -41,14 +43,15 @@ func staleToken(err error) bool {
 	return errors.Is(err, rpctypes.ErrGRPCInvalidAuthToken) || errors.Is(err, rpctypes.ErrGRPCAuthOldRevision)
 }
 
-// Renew tries until it succeeds, is refused, or ctx ends. The lease then lives for at least its TTL from sent.
+// Renew renews the lease. It retries until it succeeds, the cluster rejects the renewal, or ctx ends. sent is when the
+// successful request was sent, so the lease will not expire before sent plus its TTL.
 func (r *Renewer) Renew(ctx context.Context) (_ *clientv3.LeaseKeepAliveResponse, sent time.Time, _ error) {
 	timeout := firstTimeout
 	if deadline, ok := ctx.Deadline(); ok { // a short TTL must still leave time for a second attempt
 		timeout = min(timeout, time.Until(deadline)/3)
 	}
 	for {
-		reused := r.stream != nil // what has ended an old stream need not stop a new one
+		reused := r.stream != nil // an error on an old stream is always retried on a new stream
 		sent = time.Now()
 		response, err := r.attempt(ctx, timeout)
 		switch {
@@ -68,7 +71,8 @@ func (r *Renewer) Renew(ctx context.Context) (_ *clientv3.LeaseKeepAliveResponse
 	}
 }
 
-// attempt drops the stream after a failure, so that a late answer is never taken for that of a later request.
+// attempt sends one renewal, and waits up to timeout for the response. After a failure it closes the stream, so that a
+// late response is never mistaken for the response to a later request.
 func (r *Renewer) attempt(ctx context.Context, timeout time.Duration) (*pb.LeaseKeepAliveResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -96,6 +100,6 @@ func (r *Renewer) exchange(lifetime context.Context) (*pb.LeaseKeepAliveResponse
 		}
 		r.stream = stream
 	}
-	_ = r.stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(r.ID)}) // Recv returns the cause of a failure
+	_ = r.stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(r.ID)}) // if this fails, Recv returns the cause
 	return r.stream.Recv()
 }
