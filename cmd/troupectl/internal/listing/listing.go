@@ -1,8 +1,9 @@
-// Package listing lists keys as folders, for ls, shell completion and the console.
+// Package listing lists keys as if slashes divided them into folders, for `troupectl ls`, shell completion and the
+// console.
 //
-// The API has no such call. So a listing reads a batch of keys, and begins the next batch behind the last folder that
-// it has seen. Each response counts the rest of the range, so the difference of two counts is the number of keys that
-// were skipped.
+// etcd's API has no call for that. So a listing reads a batch of keys, and begins the next batch after the last folder
+// that it has seen, skipping the rest of that folder. Each response has the count of all keys in the rest of the range.
+// The number of skipped keys is therefore the difference between two counts.
 package listing
 
 import (
@@ -17,12 +18,17 @@ import (
 // Unbounded is both the lowest key and the range end that means "no end".
 const Unbounded = "\x00"
 
-// Batches grow while each holds several entries, because etcd walks the whole range for every read. They shrink among
-// large folders, where all keys but the first are wasted: etcd 3.5 loads each key's value, even if it sends none.
+// These constants control how many keys one read asks for. The size is a trade-off between two costs.
+//
+// etcd walks the whole rest of the range for every read, in order to count the keys. So batches grow for as long as
+// each yields several entries.
+//
+// In a large folder, all keys of a batch but the first are wasted, and etcd 3.5 loads each key's value even if it sends
+// only the keys. So batches shrink if each yields only one entry.
 const (
-	// batchKeysFirst is for a listing's first read, when nothing is known of the folders' sizes.
+	// batchKeysFirst is the size of a listing's first batch, when nothing is known about the sizes of the folders.
 	batchKeysFirst = 128
-	// keysWalkedPerLoad is about how many keys etcd counts for the cost of loading one.
+	// keysWalkedPerLoad is roughly how many keys etcd can count in the time that it needs to load one key.
 	keysWalkedPerLoad = 64
 
 	batchKeysMin = 16
@@ -32,23 +38,23 @@ const (
 // Query asks for one page of the keys and folders that begin with Prefix.
 type Query struct {
 	Prefix string
-	// From and To narrow the range, unless they are empty. To is excluded.
+	// From and To narrow the range to the keys from From up to but excluding To. Each may be empty.
 	From, To string
-	// Revision is 0 for the present.
+	// Revision is the revision to read at, or 0 for the current revision.
 	Revision int64
-	// Limit is the most entries, and must be positive.
+	// Limit is the maximum number of entries on the page. It must be positive.
 	Limit int
-	// Budget is the time after which no further read begins.
+	// Budget is the time after which List begins no further read, once it has an entry to return.
 	Budget time.Duration
 }
 
-// Entry is a key, or a folder, whose name ends in a slash.
+// Entry is a key or a folder in a listing. A folder's name ends in a slash.
 type Entry struct {
 	Name   string
 	Folder bool
-	// Keys counts all keys below a folder.
+	// Keys is the number of all keys below a folder, at any depth.
 	Keys int64
-	// ModRevision and Version are those of a key.
+	// ModRevision and Version are set only for a key.
 	ModRevision, Version int64
 }
 
@@ -56,9 +62,9 @@ type Entry struct {
 type Page struct {
 	Entries  []Entry
 	Revision int64
-	// Keys counts the keys of this page and all later ones.
+	// Keys is the number of keys on this page and on all later pages, including the keys in folders.
 	Keys int64
-	// Next is the From of the next page, or empty on the last.
+	// Next is the Query.From for the next page. It is empty on the last page.
 	Next string
 }
 
@@ -71,7 +77,8 @@ func (q Query) Bounds() (from, end string) {
 	return max(q.Prefix, q.From, Unbounded), end
 }
 
-// EntryOf returns the name under which the listing of a prefix shows one of its keys.
+// EntryOf returns the entry under which key appears in the listing of prefix. That is the folder up to the first slash
+// after the prefix, or the key itself if there is no such slash.
 func EntryOf(prefix, key string) (name string, folder bool) {
 	if slash := strings.IndexByte(key[len(prefix):], '/'); slash >= 0 {
 		return key[:len(prefix)+slash+1], true
@@ -79,7 +86,8 @@ func EntryOf(prefix, key string) (name string, folder bool) {
 	return key, false
 }
 
-// List reads one page at one revision, and no values. The options apply to every read.
+// List reads one page of a listing. It reads all keys at the same revision, and without their values. The options apply
+// to every read.
 func List(ctx context.Context, kv clientv3.KV, q Query, options ...clientv3.OpOption) (Page, error) {
 	page := Page{Revision: q.Revision}
 	from, end := q.Bounds()
@@ -87,7 +95,7 @@ func List(ctx context.Context, kv clientv3.KV, q Query, options ...clientv3.OpOp
 	if q.From == "" {
 		batch = min(batch, batchKeysFirst)
 	}
-	var unread int64 // the keys behind the previous batch
+	var unread int64 // the number of keys in the range after the previous batch
 	for deadline := time.Now().Add(q.Budget); ; {
 		r, err := kv.Get(ctx, from, append([]clientv3.OpOption{
 			clientv3.WithRange(end), clientv3.WithRev(page.Revision), clientv3.WithLimit(int64(batch)),
@@ -112,16 +120,17 @@ func List(ctx context.Context, kv clientv3.KV, q Query, options ...clientv3.OpOp
 		case complete:
 			return page, nil
 		case len(page.Entries) > 1 && !time.Now().Before(deadline):
-			return page.cut(len(page.Entries) - 1), nil // the last folder's count is not known yet
+			return page.cut(len(page.Entries) - 1), nil // omit the last entry, whose count is not known yet
 		case len(page.Entries) > before+1:
-			// A large batch must either load no more than the small ones that it saves, or save long walks.
+			// Grow the batch, but only as far as that pays off. Either the batch loads no more keys than the small batches that
+			// it replaces, or loading it costs no more than one walk over the rest of the range.
 			saved := len(page.Entries) - before - 1
 			batch = min(4*batch, batchKeysMax, max(saved*batchKeysMin, int(r.Count/keysWalkedPerLoad)))
 		default:
 			batch = max(batch/2, batchKeysMin)
 		}
 		from = page.last().successor()
-		if end != Unbounded && from >= end { // a user may not read an empty range
+		if end != Unbounded && from >= end { // do not read an empty range, which a user's permissions may not allow
 			page.last().Keys += unread
 			return page, nil
 		}
@@ -143,12 +152,12 @@ func (p *Page) add(prefix string, r *clientv3.GetResponse) {
 
 func (p *Page) last() *Entry { return &p.Entries[len(p.Entries)-1] }
 
-// cut leaves all but n entries to the next page.
+// cut returns a page with only the first n entries. The next page begins with the entry after those.
 func (p *Page) cut(n int) Page {
 	return Page{Entries: p.Entries[:n], Revision: p.Revision, Keys: p.Keys, Next: p.Entries[n].Name}
 }
 
-// successor returns the first key behind the entry.
+// successor returns the lowest key that sorts after the entry and, for a folder, after all keys in the folder.
 func (e *Entry) successor() string {
 	if e.Folder {
 		return clientv3.GetPrefixRangeEnd(e.Name)

@@ -12,7 +12,8 @@ import (
 // Range is a range of keys as in a request: End is empty for a single key, and may be Unbounded.
 type Range struct{ Key, End string }
 
-// Readable returns the sorted ranges that a user's roles may read. They may overlap. Users may ask about themselves.
+// Readable returns the ranges that a user's roles may read. The ranges are sorted, and may overlap. A user needs no
+// root role to ask about their own name.
 func Readable(ctx context.Context, auth clientv3.Auth, user string) (ranges []Range, _ error) {
 	found, err := auth.UserGet(ctx, user)
 	if err != nil {
@@ -31,7 +32,7 @@ func Readable(ctx context.Context, auth clientv3.Auth, user string) (ranges []Ra
 	return slices.Compact(ranges), nil
 }
 
-// Permissions returns those of all the roles. Users may ask about their own.
+// Permissions returns the permissions of all the given roles. A user needs no root role to ask about their own roles.
 func Permissions(ctx context.Context, auth clientv3.Auth, roles []string) (granted []*authpb.Permission, _ error) {
 	for _, name := range roles {
 		role, err := auth.RoleGet(ctx, name)
