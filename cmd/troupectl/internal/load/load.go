@@ -1,4 +1,5 @@
-// Package load reads who is loading a member from /debug/clients, for top and doctor.
+// Package load reads from a member's page /debug/clients which clients cause its load. The commands top and doctor use
+// it.
 package load
 
 import (
@@ -12,7 +13,8 @@ import (
 	"troupe/proto/loadreport"
 )
 
-// Fetch asks a troupe member. The report is nil if its release has none.
+// Fetch returns the load report of the troupe member at endpoint. The report is nil if the member's release is too old
+// to have one.
 func Fetch(ctx context.Context, e *cli.Env, endpoint string) (*loadreport.Report, error) {
 	body, err := e.Get(ctx, endpoint, "/debug/clients?format=json&only=load")
 	if refused, ok := errors.AsType[*cli.HTTPError](err); ok && refused.Status == http.StatusNotFound {
