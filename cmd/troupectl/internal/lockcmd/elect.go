@@ -38,7 +38,8 @@ func Elect(e *cli.Env) *cobra.Command {
 	return cli.DetailedExits(cli.Offer(cmd, cli.FormatFields, cli.FormatProtobuf))
 }
 
-// observe reads the leader as of each change, so that it misses none unless its watch fails.
+// observe prints the key and value of each leader of the election. It reads the leader at the revision of each change,
+// so that it misses no leader unless its watch fails.
 func observe(ctx context.Context, e *cli.Env, name string) error {
 	client, err := e.Client(ctx)
 	if err != nil {
@@ -47,7 +48,7 @@ func observe(ctx context.Context, e *cli.Env, name string) error {
 	defer client.Close()
 	s := store{e, client, name}
 	var printed *mvccpb.KeyValue
-	var revision int64 // 0 is the present
+	var revision int64 // 0 reads the current revision
 	for {
 		r, err := s.get(ctx, s.prefix(), append(clientv3.WithFirstCreate(), clientv3.WithRev(revision))...)
 		switch {

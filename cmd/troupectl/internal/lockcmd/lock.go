@@ -21,7 +21,8 @@ import (
 
 const (
 	lockSeconds = 10
-	// revokedGrace is the time from SIGTERM to SIGKILL if the lock is gone already, so that a rival may be running.
+	// revokedGrace is the time between SIGTERM and SIGKILL if the lease was revoked or the key deleted. It is short,
+	// because the next owner of the lock may already be running.
 	revokedGrace = time.Second
 )
 
@@ -48,12 +49,12 @@ COMMAND runs without standard input, and its exit status becomes troupectl's. It
 If the lease cannot be renewed, COMMAND and its children get SIGTERM, and then SIGKILL before the lease can
 expire. If it is revoked, they get SIGTERM at once and SIGKILL after a second. troupectl then exits with 1.`
 	cmd.Example = "  troupectl lock /locks/report -- sh -c 'echo $TROUPE_FENCING_TOKEN'"
-	cmd.ValidArgsFunction = nil // COMMAND and its arguments may be files
+	cmd.ValidArgsFunction = nil // let the shell complete file names for COMMAND and its arguments
 	cmd.Flags().Int64Var(&seconds, "ttl", lockSeconds, "`seconds` until the lock of a holder that has died is free")
 	return cli.DetailedExits(cli.Offer(cmd, cli.FormatFields, cli.FormatProtobuf))
 }
 
-// positiveOr reads --ttl as etcdctl does, for which a value below 1 means the default.
+// positiveOr returns seconds, or fallback if seconds is below 1. That is how etcdctl interprets --ttl.
 func positiveOr(seconds, fallback int64) int64 {
 	if seconds > 0 {
 		return seconds
@@ -61,7 +62,8 @@ func positiveOr(seconds, fallback int64) int64 {
 	return fallback
 }
 
-// run runs a command for as long as the lock is certain, and passes signals on to it.
+// run runs command, and stops it as soon as the session can no longer be sure that it holds the lock. It passes signals
+// on to the command. own is a read of the lock's key.
 func (s *session) run(ctx context.Context, command []string, own *clientv3.GetResponse) error {
 	signals := make(chan os.Signal, 1)
 	guard.Notify(signals)

@@ -1,8 +1,11 @@
-// Package lockcmd implements lock and elect, with etcdctl's arguments, output and exit statuses.
+// Package lockcmd implements the commands lock and elect, with etcdctl's arguments, output and exit statuses.
 //
-// Each contender writes the key NAME/LEASE, and the oldest key wins, as with clientv3's concurrency package and the
-// Lock and Election services. That package is not used, because it counts a lease's life from a renewal's answer, does
-// not notice a deleted key, and can elect a contender whose lease has ended.
+// Each contender writes the key NAME/LEASE, and the key with the lowest create revision wins. That is the same protocol
+// as in clientv3's concurrency package and in the Lock and Election services.
+//
+// This package does not use the concurrency package, for three reasons. That package counts a lease's lifetime from the
+// response to a renewal, it does not notice when its key is deleted, and it can elect a contender whose lease has
+// ended.
 package lockcmd
 
 import (
@@ -22,7 +25,8 @@ type claim struct {
 	seconds     int64
 }
 
-// whileFirst waits for the claim's turn, calls use with a read of its key, and then gives the turn up.
+// whileFirst waits until the claim is first in the queue, which means that it holds the lock or leads the election. It
+// then calls use with a read of the claim's key, and afterwards releases the claim.
 func (c claim) whileFirst(ctx context.Context, e *cli.Env, use func(*session, *clientv3.GetResponse) error) error {
 	client, err := e.Admin(ctx)
 	if err != nil {
@@ -41,7 +45,8 @@ func (c claim) whileFirst(ctx context.Context, e *cli.Env, use func(*session, *c
 	return cmp.Or(err, s.close())
 }
 
-// hold prints the key once it is first, and keeps it until a signal.
+// hold waits until the claim is first in the queue, and prints the claim's key. It then holds the claim until troupectl
+// is interrupted or the claim is lost.
 func (c claim) hold(ctx context.Context, e *cli.Env) error {
 	return c.whileFirst(ctx, e, func(s *session, own *clientv3.GetResponse) error {
 		if err := kv.ShowRange(e, own); err != nil {
@@ -61,7 +66,7 @@ func (s *session) awaitTurn(ctx context.Context, value string) (*clientv3.GetRes
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	context.AfterFunc(s.alive, cancel)
-	// A repeated put keeps the key's create revision, and so its place.
+	// The put is safe to retry, because a second put keeps the key's create revision, and so its place in the queue.
 	r, err := s.do(ctx, clientv3.OpPut(s.key(), value, clientv3.WithLease(s.lease), clientv3.WithPrevKV()))
 	if err != nil {
 		return nil, err
@@ -84,7 +89,8 @@ func (s *session) awaitTurn(ctx context.Context, value string) (*clientv3.GetRes
 	}
 }
 
-// readOwn ends the session if its key has lost its place.
+// readOwn reads the session's key. If the key is missing, or its create revision differs from created, the key has lost
+// its place in the queue. readOwn then ends the session with errEnded.
 func (s *session) readOwn(ctx context.Context, created int64) (*clientv3.GetResponse, error) {
 	own, err := s.get(ctx, s.key())
 	if err == nil && (len(own.Kvs) == 0 || own.Kvs[0].CreateRevision != created) {
@@ -94,7 +100,8 @@ func (s *session) readOwn(ctx context.Context, created int64) (*clientv3.GetResp
 	return own, err
 }
 
-// watchOwn returns when the key is gone. Renewals would show a revocation only later, and a deletion never.
+// watchOwn watches the session's key, and returns an error when the key is gone. The lease's renewals are no
+// substitute. They would reveal a revoked lease only later, and a deleted key never.
 func (s *session) watchOwn(created int64) error {
 	for seen := created; ; {
 		s.awaitChange(s.alive, s.key(), seen)

@@ -20,11 +20,12 @@ var (
 		`"troupectl doctor"`)
 )
 
-// term is the time for which a lease is certain not to expire. It counts from when a successful grant or renewal was
-// sent, because the leader restarts its timer later than that, whereas the answer may be delayed by any amount.
+// term is the period in which a lease is certain not to expire. It has nothing to do with a raft term. The period
+// begins when the last successful grant or renewal was sent, because the leader restarts the lease's timer later than
+// that. It cannot begin when the response arrives, because a response may be delayed by any amount.
 //
-// With a TTL of 10 s, the next renewal begins after 2 s. If none has succeeded after 7.5 s, the holder gives up and its
-// command gets SIGTERM. SIGKILL follows at 9 s, which leaves 1 s for the processes to go.
+// For example, with a TTL of 10 s, the next renewal begins after 2 s. If no renewal has succeeded after 7.5 s, the
+// holder gives up and its command gets SIGTERM. SIGKILL follows at 9 s, which leaves 1 s for the processes to exit.
 type term struct {
 	sent time.Time
 	ttl  time.Duration
@@ -34,15 +35,15 @@ func (t term) renewAt() time.Time  { return t.sent.Add(t.ttl / 5) }
 func (t term) giveUpAt() time.Time { return t.sent.Add(t.ttl - t.ttl/4) }
 func (t term) killAt() time.Time   { return t.sent.Add(t.ttl - t.ttl/10) }
 
-// session is a lease that is being renewed.
+// session is a lease that is being renewed in the background, for one contender's key.
 type session struct {
 	store
 	lease clientv3.LeaseID
 	term  atomic.Pointer[term]
-	// renewed gets a value when term has changed.
+	// renewed receives a value after a renewal has changed term.
 	renewed chan struct{}
-	// alive ends, with the reason as its cause, once the lease or its key cannot be relied on. It outlasts a signal,
-	// because a command that is shutting down still needs its lock.
+	// alive is canceled once the lease or the key can no longer be relied on, with the reason as its cause. A signal to
+	// troupectl does not cancel it, because a command that is shutting down still needs its lock.
 	alive context.Context
 	lose  context.CancelCauseFunc
 }
@@ -56,7 +57,8 @@ func openSession(ctx context.Context, st store, seconds int64) (*session, error)
 	}
 	s := &session{store: st, lease: granted.ID, renewed: make(chan struct{}, 1)}
 	renewer := &leasecmd.Renewer{Client: st.client, ID: granted.ID}
-	// A grant that has waited for an election may have used up a term of its own.
+	// Renew the lease at once, and count the first term from that renewal. The grant may have waited for a raft election,
+	// so a term that counted from the grant could already be over.
 	if err := s.renew(limited, renewer); err != nil {
 		return nil, st.env.ExplainNoResponse(ctx, err)
 	}
@@ -95,8 +97,8 @@ func (s *session) keepAlive(renewer *leasecmd.Renewer) error {
 	return nil
 }
 
-// lost returns why the session's key cannot be relied on, or nil. After a pause of this process, the clock knows
-// that before keepAlive does.
+// lost returns the reason why the session's key can no longer be relied on, or nil. It also checks the clock itself,
+// because after a pause of this process, keepAlive may not yet have noticed that the time is up.
 func (s *session) lost() error {
 	if time.Now().After(s.term.Load().giveUpAt()) {
 		s.lose(errNotRenewed)
@@ -107,7 +109,8 @@ func (s *session) lost() error {
 	return fmt.Errorf("lost the claim to %q: %w", s.name, context.Cause(s.alive))
 }
 
-// close revokes the lease. Unlike a deletion of the key, that also defeats a write of it that is still under way.
+// close ends the session by revoking its lease. Deleting the key would not be enough, because a put of the key may
+// still be in flight. With the lease revoked, that put fails.
 func (s *session) close() error {
 	s.lose(nil)
 	ctx, cancel := s.env.Timeout(context.Background())

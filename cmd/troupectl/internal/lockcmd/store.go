@@ -10,7 +10,8 @@ import (
 	"troupe/cmd/troupectl/internal/leasecmd"
 )
 
-// store reads and writes the keys of one lock or election, across failures of members.
+// store reads and writes the keys of one lock or election. It retries requests, so that it survives the failure of a
+// member.
 type store struct {
 	env    *cli.Env
 	client *clientv3.Client
@@ -19,7 +20,7 @@ type store struct {
 
 func (s store) prefix() string { return s.name + "/" }
 
-// do repeats a request until it is answered or ctx ends. The request must be safe to repeat.
+// do sends a request, and repeats it after each transient error until ctx ends. The request must be safe to repeat.
 func (s store) do(ctx context.Context, op clientv3.Op) (clientv3.OpResponse, error) {
 	for {
 		limited, cancel := s.env.Timeout(ctx)
@@ -36,8 +37,11 @@ func (s store) get(ctx context.Context, key string, opts ...clientv3.OpOption) (
 	return r.Get(), err
 }
 
-// awaitChange returns the revision of the first change after the given one, or 0 if the watch fails. Callers read again
-// in both cases, which gets them past a compaction or a lost leader, and reports a lasting error.
+// awaitChange waits for a change of key after the revision after, and returns the revision of the first such change. It
+// returns 0 if the watch fails.
+//
+// In both cases the caller reads the key again. That read gets the caller past a compaction or the loss of a raft
+// leader, and returns the error if the failure is permanent.
 func (s store) awaitChange(ctx context.Context, key string, after int64, opts ...clientv3.OpOption) int64 {
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
 	defer cancel()
@@ -46,6 +50,6 @@ func (s store) awaitChange(ctx context.Context, key string, after int64, opts ..
 			return r.Events[0].Kv.ModRevision
 		}
 	}
-	_ = actors.Pause(ctx, leasecmd.RetryDelay) // the next read reports the end of ctx
+	_ = actors.Pause(ctx, leasecmd.RetryDelay) // if ctx has ended, the caller's next read reports that
 	return 0
 }
