@@ -28,7 +28,7 @@ func Alarm(e *cli.Env) *cobra.Command {
 	return cli.Offer(cmd, cli.FormatFields, cli.FormatProtobuf)
 }
 
-// alarms is a list of alarms with the names of the members.
+// alarms is a list of alarms, together with the members' names by their ID.
 type alarms struct {
 	*pb.AlarmResponse
 	names map[uint64]string
@@ -53,7 +53,7 @@ func listAlarms(ctx context.Context, c *clientv3.Client) (alarms, error) {
 	if err != nil || len(r.Alarms) == 0 {
 		return a, err
 	}
-	if list, err := c.MemberList(ctx, clientv3.WithSerializable()); err == nil { // else the IDs have to do
+	if list, err := c.MemberList(ctx, clientv3.WithSerializable()); err == nil { // on an error, only the IDs are shown
 		for _, m := range list.Members {
 			a.names[m.ID] = m.Name
 		}
@@ -76,7 +76,7 @@ func (a alarms) show(e *cli.Env) error {
 	}})
 }
 
-// write begins each line as etcdctl does.
+// write prints a line for each alarm. The line begins like etcdctl's, and adds the member's name.
 func (a alarms) write(w io.Writer) {
 	for _, alarm := range a.Alarms {
 		fmt.Fprintf(w, "memberID:%d alarm:%s (%s)\n", alarm.MemberID, alarm.Alarm, a.name(alarm))
@@ -128,7 +128,8 @@ func disarmCommand(e *cli.Env) *cobra.Command {
 	return cmd
 }
 
-// warnOverQuota names the members that will raise NOSPACE again.
+// warnOverQuota prints a warning for each member that may raise NOSPACE again, because its database is still over its
+// quota or its size cannot be read.
 func warnOverQuota(ctx context.Context, e *cli.Env) {
 	members, err := memberlist.Find(ctx, e, e.Endpoints())
 	if err != nil {

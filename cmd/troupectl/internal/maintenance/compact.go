@@ -16,15 +16,16 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-// rewriteTimeout replaces the default --command-timeout for a call that works through the whole database.
+// rewriteTimeout replaces the default --command-timeout for a physical compaction and for a defragmentation, which both
+// process the whole database.
 const rewriteTimeout = time.Hour
 
-// currentRevision stands for the newest revision in the argument of compact.
+// currentRevision is the word that stands for the newest revision in the argument of compact.
 const currentRevision = "current"
 
 type compaction struct {
 	Revision int64 `json:"revision"`
-	// Already means that an earlier compaction had reached the revision.
+	// Already is true if an earlier compaction had already reached the revision.
 	Already bool `json:"already_compacted"`
 }
 
@@ -39,7 +40,7 @@ func Compact(e *cli.Env) *cobra.Command {
 	}
 	physical := cmd.Flags().Bool("physical", false, "wait until the old revisions are removed from the database")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if len(args) == 0 { // no default, because a compaction cannot be undone
+		if len(args) == 0 { // REVISION has no default, because a compaction cannot be undone
 			return errors.New("say how much history to discard\n" +
 				"  `troupectl compact current` discards all of it; the current keys stay\n" +
 				"  `troupectl compact REVISION` discards what is older; \"troupectl status\" shows the current revision")
@@ -74,7 +75,8 @@ func Compact(e *cli.Env) *cobra.Command {
 	return cmd
 }
 
-// newestRevision makes a linearizable read, so that the compaction covers keys that were just deleted.
+// newestRevision returns the cluster's current revision. It uses a linearizable read, so that the compaction also
+// covers keys that were just deleted.
 func newestRevision(ctx context.Context, e *cli.Env, client *clientv3.Client) (int64, error) {
 	ctx, cancel := e.Timeout(ctx)
 	defer cancel()
@@ -92,7 +94,8 @@ func compact(ctx context.Context, e *cli.Env, client *clientv3.Client, revision 
 		_, err := client.Compact(short, revision)
 		return err
 	}
-	// Without a quorum the request would wait for all of rewriteTimeout.
+	// Check for a quorum with the short timeout first. Without a quorum, the compaction would wait for all of
+	// rewriteTimeout.
 	if _, err := client.MemberList(short); err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ var (
 )
 
 type defragmentation struct {
-	// Member is the name with --cluster, and otherwise the endpoint.
+	// Member is the member's name if --cluster is set, and otherwise its endpoint.
 	Member      string  `json:"member"`
 	Endpoint    string  `json:"endpoint,omitempty"`
 	BytesBefore int64   `json:"bytes_before,omitempty"`
@@ -62,7 +62,8 @@ func Defrag(e *cli.Env) *cobra.Command {
 	return cmd
 }
 
-// leaderLast lets a problem show on a follower first. An etcd member serves nothing while it defragments.
+// leaderLast returns the members with the leader moved to the end, so that a problem with the defragmentation shows on
+// a follower first. An etcd member serves no requests while it defragments.
 func leaderLast(ctx context.Context, e *cli.Env, members []memberlist.Member) []memberlist.Member {
 	if len(members) < 2 {
 		return members
@@ -90,7 +91,7 @@ func defragmentAll(ctx context.Context, e *cli.Env, members []memberlist.Member)
 		busy = busy || errors.Is(err, errUnfinished)
 		if err != nil {
 			r.Error = err.Error()
-			if m.ID != "" || errors.Is(err, errNotTried) { // other errors begin with the endpoint
+			if m.ID != "" || errors.Is(err, errNotTried) { // otherwise the error already begins with the endpoint
 				err = fmt.Errorf("%s: %w", m.Name, err)
 			}
 			failures = append(failures, fmt.Errorf("  %w", err))
@@ -119,7 +120,8 @@ func (d *defragmentation) run(ctx context.Context, e *cli.Env, m memberlist.Memb
 	defer cancel()
 	began := time.Now()
 	if _, err := c.Maintenance().Defragment(long, &pb.DefragmentRequest{}); err != nil {
-		// The member may notice the deadline before the context does.
+		// Compare with the clock rather than checking long.Err, because the member may notice the deadline before the context
+		// does.
 		if deadline, _ := long.Deadline(); !time.Now().Before(deadline) {
 			err = errUnfinished
 		} else if cli.RefusedByLearner(err) {
@@ -136,7 +138,7 @@ func (d *defragmentation) run(ctx context.Context, e *cli.Env, m memberlist.Memb
 	return nil
 }
 
-// write begins the line as etcdctl does.
+// write prints the result for one member. The line begins like etcdctl's, and adds the sizes.
 func (d *defragmentation) write(w io.Writer) {
 	fmt.Fprintf(w, "Finished defragmenting etcd member[%s]. took %.3fs", cli.Text(d.Endpoint), d.Seconds)
 	if d.BytesAfter > 0 {

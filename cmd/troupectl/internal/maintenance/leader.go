@@ -18,10 +18,12 @@ import (
 	"troupe/cmd/troupectl/internal/memberlist"
 )
 
-// transferAttemptsMax bounds how often an election may come between finding the leader and asking it.
+// transferAttemptsMax limits the attempts of move-leader. An attempt is repeated if an election happens between finding
+// the leader and asking it to transfer the leadership.
 const transferAttemptsMax = 5
 
-// transfer has hexadecimal IDs. They are equal if the member was the leader already.
+// transfer is the JSON result of move-leader, with hexadecimal member IDs. From equals To if the member was already the
+// leader.
 type transfer struct {
 	From string `json:"from"`
 	To   string `json:"to"`
@@ -61,7 +63,8 @@ func MoveLeader(e *cli.Env) *cobra.Command {
 	}
 }
 
-// chooseVoter prefers an ID to a name, as etcdctl knows only IDs.
+// chooseVoter returns the voter whose hexadecimal ID or name is word. A match of the ID takes precedence, because
+// etcdctl accepts only IDs.
 func chooseVoter(members []memberlist.Member, word string) (memberlist.Member, error) {
 	id, notHex := strconv.ParseUint(word, 16, 64)
 	found := slices.DeleteFunc(slices.Clone(members), func(m memberlist.Member) bool {
@@ -82,7 +85,8 @@ func chooseVoter(members []memberlist.Member, word string) (memberlist.Member, e
 	return found[0], nil
 }
 
-// moveLeader finds the leader, asks it to hand over, and returns it.
+// moveLeader finds the current leader, and asks it to transfer the leadership to the member to. It returns the former
+// leader.
 func moveLeader(ctx context.Context, e *cli.Env, members []memberlist.Member, to memberlist.Member,
 ) (memberlist.Member, error) {
 	id, err := cli.Call(ctx, e, e.Client, func(ctx context.Context, c *clientv3.Client) (string, error) {
@@ -102,7 +106,7 @@ func moveLeader(ctx context.Context, e *cli.Env, members []memberlist.Member, to
 		return from, fmt.Errorf("only the leader, %s, can hand over: %w", from.Name, err)
 	}
 	defer c.Close()
-	target, _ := strconv.ParseUint(to.ID, 16, 64) // memberlist.Hex wrote it
+	target, _ := strconv.ParseUint(to.ID, 16, 64) // cannot fail, because memberlist.Hex formatted the ID
 	ctx, cancel := e.Timeout(ctx)
 	defer cancel()
 	_, err = c.Maintenance().MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: target})
