@@ -93,7 +93,7 @@ func promote(e *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{Use: "promote NAME|ID", Short: "Make a learner a voting member"}
 	return byID(e, cmd, "promoted in", func(ctx context.Context, c *clientv3.Client, id uint64) (response, error) {
 		r, err := c.MemberPromote(ctx, id)
-		if errors.Is(err, rpctypes.ErrNotLeader) { // a follower can pass on a token, but not a certificate
+		if errors.Is(err, rpctypes.ErrNotLeader) { // a follower cannot forward a client certificate, only a token
 			r, err = promoteAtLeader(ctx, e, c, id)
 		}
 		return (*pb.MemberPromoteResponse)(r), err
@@ -122,7 +122,8 @@ func remove(e *cli.Env) *cobra.Command {
 	})
 }
 
-// byID makes cmd apply a change to the member whose name or ID is its argument.
+// byID completes cmd so that it calls change for the member whose name or ID is the command's argument. outcome is the
+// wording for the success message, such as "removed from".
 func byID(e *cli.Env, cmd *cobra.Command, outcome string,
 	change func(context.Context, *clientv3.Client, uint64) (response, error),
 ) *cobra.Command {

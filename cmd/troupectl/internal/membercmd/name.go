@@ -13,11 +13,15 @@ import (
 	"troupe/cmd/troupectl/internal/memberlist"
 )
 
-// hexNameDigitsMax is the length of a container's host name. A longer number is an ID, even if it is also the name of a
-// member: a script that repeats a removal must not remove the successor.
+// hexNameDigitsMax is the most hexadecimal digits that an argument may have and still be looked up as a member's name.
+// It is the length of a container's default host name.
+//
+// A longer number is always treated as an ID, even if a member has that name. Otherwise a script that repeats `member
+// remove ID` would also remove a successor that is named after the old ID.
 const hexNameDigitsMax = 12
 
-// findID returns the ID of the member that a word names. A name such as "db1" is also a number, so the list decides.
+// findID returns the ID of the member whose name or hexadecimal ID is word. A short word such as "db1" could be either,
+// so findID looks it up in the member list.
 func findID(ctx context.Context, c *clientv3.Client, word string) (uint64, error) {
 	id, notNumber := strconv.ParseUint(word, 16, 64)
 	if notNumber == nil && len(word) > hexNameDigitsMax {
@@ -49,7 +53,7 @@ func choose(members []*pb.Member, word string) (uint64, error) {
 	case len(named) > 1:
 		return 0, fmt.Errorf("several members are named %q; give one of the IDs %s", word, strings.Join(named, ", "))
 	case notNumber == nil:
-		return id, nil // the cluster refuses it, in etcd's words
+		return id, nil // let the cluster reject the unknown ID with etcd's usual error
 	}
 	hint := ""
 	if slices.ContainsFunc(members, func(m *pb.Member) bool { return m.Name == "" }) {

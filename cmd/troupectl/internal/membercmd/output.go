@@ -21,7 +21,8 @@ type response interface {
 	GetMembers() []*pb.Member
 }
 
-// hexResponse is a response with IDs as strings, which survive tools that read JSON numbers as floats.
+// hexResponse is the JSON form of a response in which the IDs are hexadecimal strings. Tools that read JSON numbers as
+// floats would corrupt numeric IDs.
 type hexResponse struct {
 	Header  hexHeader   `json:"header"`
 	Member  *hexMember  `json:"member,omitempty"`
@@ -117,7 +118,8 @@ ETCD_INITIAL_CLUSTER_STATE="existing"
 `, quote(name), quote(strings.Join(cluster, ",")), quote(strings.Join(r.Member.GetPeerURLs(), ",")))
 }
 
-// quote uses double quotes like etcdctl, but also escapes what a shell would expand between them.
+// quote puts s in double quotes, like etcdctl. It also escapes the characters that a shell would expand inside double
+// quotes.
 func quote(s string) string {
 	return strings.NewReplacer("$", `\$`, "`", "\\`").Replace(strconv.Quote(s))
 }
