@@ -16,29 +16,33 @@ import (
 	"troupe/proto/urltext"
 )
 
-// IDs are derived from flags, so they do not tell two clusters apart. A server behind a forwarded port may advertise
-// localhost:2379, where an unrelated server with the same IDs listens on this machine. So a member that answers at one
-// of --endpoints is asked only there, even after that address has failed.
+// This file decides at which address a member is asked. A "given" address is one of --endpoints that always leads to
+// the same member. If a member responds at a given address, it is asked only there and never at its advertised URLs,
+// even after the given address has failed.
 //
-// A load balancer is the exception, because its next connection leads to another member. So is a DNS name with the
-// addresses of several members.
+// Suppose that the user reaches m1 through a forwarded port, and that m1 advertises localhost:2379. An unrelated server
+// may listen at that address on the user's machine. Cluster and member IDs are derived from flags, so that server may
+// even have the same IDs as m1, and would be mistaken for m1.
+//
+// The address of a load balancer does not count as given, because the next connection to it leads to another member.
+// The same holds for a DNS name that has the addresses of several members.
 
-// balancerProbes is the number of further connections that must lead to the same member. A balancer that chooses at
-// random among three members passes once in 6,561 times.
+// balancerProbes is how many further connections to an endpoint must lead to the same member, to show that the endpoint
+// is not a load balancer. A balancer that chooses at random among three members passes this test once in 6,561 times.
 const balancerProbes = 8
 
-// lookupStagger is the longest wait between two probes of a host name. Go merges concurrent lookups of a name, so
-// probes that begin together all reach the same one of its addresses. The wait is limited, because a probe that has
-// reached a silent member would hold up the others.
+// lookupStagger is the longest wait between the starts of two probes of a host name. The probes must not start
+// together, because Go merges concurrent lookups of a name, so they would all reach the same one of its addresses. But
+// a probe does not wait longer than this for the previous probe, which may have reached an unresponsive member.
 const lookupStagger = 100 * time.Millisecond
 
-// response is what an endpoint has said.
+// response is the result of asking one endpoint for the member list.
 type response struct {
 	endpoint string
-	// header is nil if nobody answered. list is also nil for a learner.
+	// header is nil if no member has responded. list is nil in that case too, and also if the member is a learner.
 	header *pb.ResponseHeader
 	list   *pb.MemberListResponse
-	// given says that the endpoint is one of --endpoints, and leads to one member only.
+	// given is true if the endpoint is one of --endpoints, and always leads to the same member.
 	given bool
 }
 
@@ -63,8 +67,9 @@ func ask(ctx context.Context, e *cli.Env, endpoint string) (response, error) {
 	return a, err
 }
 
-// balances reports whether other members answer at the endpoint too. Each probe begins when the one before has ended,
-// or after stagger.
+// balances reports whether the endpoint also leads to other members than the one that sent the response a. It opens up
+// to balancerProbes new connections. Each probe begins when the previous probe has ended, or at the latest after
+// stagger.
 func (a response) balances(ctx context.Context, client *clientv3.Client, stagger time.Duration) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -88,7 +93,8 @@ func (a response) balances(ctx context.Context, client *clientv3.Client, stagger
 	return differs.Load()
 }
 
-// staggerFor returns 0 for an endpoint that needs no name server, so that its probes take the time of one.
+// staggerFor returns the longest wait between two probes of endpoint. That is 0 if the endpoint needs no DNS lookup, so
+// that all its probes run concurrently.
 func staggerFor(e *cli.Env, endpoint string) time.Duration {
 	host := e.Host(endpoint)
 	if host == "" || host == "localhost" || net.ParseIP(host) != nil {
@@ -97,7 +103,8 @@ func staggerFor(e *cli.Env, endpoint string) time.Duration {
 	return lookupStagger
 }
 
-// redial returns who answers on a new connection, or nil. It reuses the client's login.
+// redial opens a new connection to endpoint, and returns the response header of the member that it reaches, or nil. It
+// reuses the client's login.
 func redial(ctx context.Context, client *clientv3.Client, endpoint string) *pb.ResponseHeader {
 	connection, err := client.Dial(endpoint)
 	if err != nil {
@@ -111,7 +118,8 @@ func redial(ctx context.Context, client *clientv3.Client, endpoint string) *pb.R
 	return status.Header
 }
 
-// sameAddress ignores the scheme, which --endpoints may leave out, and takes localhost for 127.0.0.1.
+// sameAddress reports whether a and b are spellings of the same address. It ignores the scheme, which --endpoints may
+// leave out, and treats localhost as 127.0.0.1.
 func sameAddress(a, b string) bool {
 	plain := func(address string) string {
 		address = strings.TrimPrefix(strings.TrimPrefix(address, "http://"), "https://")
@@ -124,7 +132,7 @@ func sameAddress(a, b string) bool {
 	return plain(a) == plain(b)
 }
 
-// Distinct returns the addresses without the other spellings of an earlier one.
+// Distinct returns the addresses, without those that are only another spelling of an earlier address.
 func Distinct(addresses []string) (distinct []string) {
 	for _, address := range addresses {
 		if !slices.ContainsFunc(distinct, func(earlier string) bool { return sameAddress(earlier, address) }) {
@@ -144,8 +152,12 @@ func advertisers(members []*pb.Member, endpoint string) (n int) {
 	return n
 }
 
-// preferGiven replaces the advertised addresses with the given ones at which the member has answered. An address that
-// is both keeps its advertised spelling, which commands print.
+// preferGiven sets m.Endpoints and m.Given from the responses of the endpoints. If the member has responded at
+// addresses from --endpoints that lead only to this member, those replace its advertised URLs. An address that is also
+// advertised keeps its advertised spelling, which commands print.
+//
+// If there is no such address, the other addresses at which the member has responded are appended to its advertised
+// URLs.
 func (m *Member) preferGiven(responses []response) {
 	own := slices.DeleteFunc(slices.Clone(responses), func(a response) bool {
 		return Hex(a.header.GetMemberId()) != m.ID || Hex(a.header.GetClusterId()) != m.Cluster
@@ -164,9 +176,14 @@ func (m *Member) preferGiven(responses []response) {
 	}
 }
 
-// Printed returns the address by which a report names a member. Scripts pass it on to other machines, so it is one of
-// the advertised URLs that lead them to this member alone: the dialled one, or else the first. A balancer's URL or
-// localhost is no such URL. Without any, and in errors and suggested commands, it is the dialled address.
+// Printed returns the address that a report shows for a member which was reached at the address dialled.
+//
+// Scripts pass that address on to other machines, so Printed prefers an advertised URL that leads from any machine to
+// this member alone. That excludes localhost, and a URL that several members advertise, such as a load balancer's. If
+// dialled is one of the remaining URLs, or if none remains, Printed returns dialled. Otherwise it returns the first
+// remaining URL.
+//
+// Errors and suggested commands do not use Printed, and always show the dialled address.
 func Printed(members []*pb.Member, advertised []string, dialled string) string {
 	own := slices.DeleteFunc(slices.Clone(advertised), func(address string) bool {
 		u, err := urltext.Parse(address)
@@ -179,11 +196,12 @@ func Printed(members []*pb.Member, advertised []string, dialled string) string {
 	return own[0]
 }
 
-// localHosts are the hosts that every machine takes for itself. An address such as 127.0.0.2 is a deliberate choice,
-// by which several members share one machine.
+// localHosts are the hosts that mean the local machine on every machine. An address such as 127.0.0.2 is not in the
+// list, because it is a deliberate choice that lets several members share one machine.
 var localHosts = []string{"", "localhost", "127.0.0.1", "::1", "0.0.0.0", "::"}
 
-// Printed returns the address by which a report names the member, after it was dialled at one of its Endpoints.
+// Printed returns the address that a report shows for the member, after it was reached at dialled, one of its
+// Endpoints.
 func (m Member) Printed(dialled string) string {
 	if !m.Given {
 		return dialled
@@ -191,8 +209,9 @@ func (m Member) Printed(dialled string) string {
 	return Printed(m.listed, inDialOrder(m.ClientURLs), dialled)
 }
 
-// KeepGiven carries the member's given addresses over to a newer list, for which they may not have answered. It does
-// not if another member answers there now, as when a virtual IP address has moved.
+// KeepGiven copies the member's addresses from --endpoints to its entry in a newer member list. Those addresses may
+// have been down when the newer list was read, and the entry then has only the advertised URLs. KeepGiven changes
+// nothing if another member has one of the addresses by now, for example because a virtual IP address has moved.
 func (m Member) KeepGiven(newer []Member) {
 	tookOver := func(other Member) bool {
 		return slices.ContainsFunc(other.Endpoints, func(url string) bool { return slices.Contains(m.Endpoints, url) })
@@ -206,7 +225,8 @@ func (m Member) KeepGiven(newer []Member) {
 	}
 }
 
-// Forwarded returns those of --endpoints that lead to a member and are not its first client URL, by the member's ID.
+// Forwarded returns the addresses in --endpoints that always lead to one member, but differ from every member's first
+// client URL, as a forwarded port does. The result is keyed by member ID.
 func Forwarded(ctx context.Context, e *cli.Env, members []*pb.Member) map[uint64]string {
 	endpoints := slices.DeleteFunc(e.Endpoints(), func(endpoint string) bool {
 		return slices.ContainsFunc(members, func(m *pb.Member) bool {
@@ -215,7 +235,7 @@ func Forwarded(ctx context.Context, e *cli.Env, members []*pb.Member) map[uint64
 	})
 	responses := make([]response, len(endpoints))
 	cli.Each(endpoints, func(i int, endpoint string) {
-		responses[i], _ = ask(ctx, e, endpoint) // an endpoint that fails leads to no member
+		responses[i], _ = ask(ctx, e, endpoint) // an endpoint that fails is left out of the result
 	})
 	forwarded := map[uint64]string{}
 	for _, a := range slices.Backward(responses) {

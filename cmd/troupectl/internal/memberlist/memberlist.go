@@ -18,26 +18,29 @@ import (
 	"troupe/proto/urltext"
 )
 
-// Member is an entry of the member list, or a bare endpoint if there is no list.
+// Member is an entry of the cluster's member list. If there is no list, a Member stands for a bare endpoint, of which
+// only the address is known.
 type Member struct {
 	// ID and Cluster are hexadecimal, and empty for a bare endpoint.
 	ID, Cluster string
-	// Name is the ID of a member that has never started.
+	// Name is the member's name. For a member that has never started it is the ID, and for a bare endpoint the address.
 	Name     string
 	Learner  bool
 	PeerURLs []string
-	// Endpoints are the addresses to try, in order. Another member may answer there, so callers compare the ID.
+	// Endpoints are the addresses at which to try the member, in order. Another member may respond at such an address, so
+	// callers must compare the ID in the response.
 	Endpoints []string
-	// Given says that the Endpoints are among --endpoints.
+	// Given is true if Endpoints come from --endpoints, and not only from the member's advertised URLs.
 	Given bool
 	// ClientURLs are the advertised addresses.
 	ClientURLs []string
-	// listed is the list in which Find has found the member.
+	// listed is the whole member list in which Find has found this member.
 	listed []*pb.Member
 }
 
-// NoEndpoint says why a member without endpoints cannot be asked. Early releases of etcd 3.5 do not store client URLs
-// in the database, so a member that took over from one lists none for peers that have not restarted since.
+// NoEndpoint is the message for a member that cannot be asked because it has no endpoints. That can also happen to a
+// running member. Early releases of etcd 3.5 do not store client URLs in the database. A member that has taken over
+// such a database lists no client URLs for the peers that have not restarted since.
 const NoEndpoint = "it has never started, or the member list lacks its client URLs"
 
 // Hex formats a member ID.
@@ -51,7 +54,7 @@ func Reason(err error) string {
 	return status.Convert(err).Message()
 }
 
-// Bare returns the configured endpoints as members.
+// Bare returns one Member for each distinct address in --endpoints, for use when there is no member list.
 func Bare(e *cli.Env) (members []Member) {
 	for _, endpoint := range slices.Compact(slices.Sorted(slices.Values(e.Endpoints()))) {
 		members = append(members, Member{Name: endpoint, Endpoints: []string{endpoint}})
@@ -109,7 +112,7 @@ func newMember(header *pb.ResponseHeader, m *pb.Member) Member {
 		ClientURLs: urltext.PlainAll(m.ClientURLs)}
 }
 
-// Listed returns the member list that an open connection yields. Unlike Find, it waits for no dead endpoint.
+// Listed reads the member list over an open connection. Unlike Find, it never waits for an endpoint that is down.
 func Listed(ctx context.Context, c *clientv3.Client) (members []Member, _ error) {
 	r, err := pb.NewClusterClient(c.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{})
 	for _, m := range r.GetMembers() {
@@ -118,7 +121,7 @@ func Listed(ctx context.Context, c *clientv3.Client) (members []Member, _ error)
 	return members, err
 }
 
-// Leader asks over an open connection who leads.
+// Leader returns the member that is the leader, according to the member behind the open connection c.
 func Leader(ctx context.Context, e *cli.Env, c *clientv3.Client) (Member, error) {
 	s, err := pb.NewMaintenanceClient(c.ActiveConnection()).Status(ctx, &pb.StatusRequest{})
 	if err != nil {
@@ -133,7 +136,7 @@ func Leader(ctx context.Context, e *cli.Env, c *clientv3.Client) (Member, error)
 		return Member{}, errors.New("the members are electing a leader; try again")
 	}
 	leader := newMember(list.Header, list.Members[i])
-	// A silent endpoint must leave the caller time for its request.
+	// Use only half of the timeout, so that an unresponsive endpoint leaves the caller time for its own request.
 	ctx, cancel := context.WithTimeout(ctx, e.CommandTimeout()/2)
 	defer cancel()
 	if endpoint, found := Forwarded(ctx, e, list.Members)[s.Leader]; found {

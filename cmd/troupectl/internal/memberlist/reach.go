@@ -20,7 +20,8 @@ type Connection struct {
 	Initial *pb.StatusResponse
 }
 
-// Maintenance returns a client whose calls use this connection. Those of clientv3 would dial again.
+// Maintenance returns a maintenance client whose calls use this connection. clientv3's own maintenance methods would
+// dial a new connection.
 func (c *Connection) Maintenance() pb.MaintenanceClient {
 	return pb.NewMaintenanceClient(c.ActiveConnection())
 }
@@ -28,7 +29,7 @@ func (c *Connection) Maintenance() pb.MaintenanceClient {
 // OtherMemberError means that a member's address leads to another member.
 type OtherMemberError struct{ error }
 
-// Reach connects to the first endpoint at which the member itself answers.
+// Reach connects to the first of m.Endpoints at which m, and not some other member, responds.
 func (m Member) Reach(ctx context.Context, e *cli.Env) (c *Connection, err error) {
 	err = fmt.Errorf("%s: %s", m.Name, NoEndpoint)
 	for _, endpoint := range m.Endpoints {
@@ -60,7 +61,7 @@ func (m Member) reachAt(ctx context.Context, e *cli.Env, endpoint string) (*Conn
 	return c, nil
 }
 
-// Statuses asks all members for their status. That of a member that does not answer is nil.
+// Statuses asks all members for their status. The result is nil for each member that does not respond.
 func Statuses(ctx context.Context, e *cli.Env, members []Member) []*pb.StatusResponse {
 	statuses := make([]*pb.StatusResponse, len(members))
 	cli.Each(members, func(i int, m Member) {
@@ -72,7 +73,7 @@ func Statuses(ctx context.Context, e *cli.Env, members []Member) []*pb.StatusRes
 	return statuses
 }
 
-// DebugID returns the ID of the member whose debug pages are at an endpoint.
+// DebugID returns the ID of the member that serves its debug pages at endpoint.
 func DebugID(ctx context.Context, e *cli.Env, endpoint string) (string, error) {
 	body, err := e.Get(ctx, endpoint, "/debug/actors?format=json")
 	if err != nil {
