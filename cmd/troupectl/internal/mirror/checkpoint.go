@@ -1,12 +1,14 @@
 package mirror
 
-// The checkpoint is one key of the destination that says how far the copy has come. Every transaction of the mirror
-// replaces it, on the condition that it is still the one that the mirror knows. Two things follow:
+// The checkpoint is a key in the destination that records how far the copy has got. Every transaction of the mirror
+// replaces the checkpoint, and has the condition that the checkpoint is still the version that the mirror last saw.
+// That has two consequences:
 //
-//   - A key of the copy with a later revision than the checkpoint is somebody else's write. others.go tells those
-//     of earlier revisions.
-//   - No write lands twice or late. If "put a 1" times out, is repeated, and arrives after "put a 2", its condition
-//     fails. So does that of a mirror that was killed, or that runs beside this one.
+//   - If a key of the copy has a later ModRevision than the checkpoint, another client has written the key. others.go
+//     explains how the mirror recognizes other clients' writes at earlier revisions.
+//   - No write takes effect twice or late. Suppose that "put a 1" times out and is repeated, and that the first attempt
+//     arrives only after "put a 2". The condition of that late attempt fails. So does the condition of a write from a
+//     mirror that was killed, or from a second mirror that runs at the same time.
 
 import (
 	"bytes"
@@ -24,41 +26,48 @@ import (
 )
 
 const (
-	// checkpointPrefix begins the checkpoints' keys. No mirror copies or prunes such a key.
+	// checkpointPrefix is the prefix of all checkpoint keys. No mirror copies or prunes such a key.
 	checkpointPrefix = "__troupe_mirror:"
 	checkpointFormat = 1
-	// putKeyBytesMax keeps a checkpoint small. A put with a longer key is not stored.
+	// putKeyBytesMax keeps a checkpoint small. If the key of the last known put is longer, checkpoint.Put is left out.
 	putKeyBytesMax = 1024
 )
 
-// checkpoint is a stored format. Its key is checkpointPrefix, the destination's prefix, and with --name "#NAME". Its
-// value is this struct as JSON. Readers ignore unknown fields, and refuse another Format.
+// checkpoint is the value of the checkpoint key, which is stored as JSON. The key consists of checkpointPrefix, the
+// destination's prefix and, if --name is set, "#NAME". Other releases read this format. They ignore unknown fields, and
+// reject a checkpoint with another Format.
 type checkpoint struct {
 	Format int `json:"format"`
-	// Nonce tells the mirror's own write from an equal one of another mirror.
+	// Nonce is random, so that a mirror can tell its own checkpoint from an otherwise equal checkpoint of another mirror.
 	Nonce uint32 `json:"nonce"`
-	// Prefix is --prefix.
+	// Prefix is the value of --prefix, which is the prefix in the source.
 	Prefix []byte `json:"prefix"`
-	// Cluster, Seen, Put and Log are what the source has shown. restored.go checks that it still agrees.
+	// These fields describe the source: Cluster is its cluster ID, Seen its latest known revision, Put its latest known
+	// put, and Log a revision with its raft index. restored.go uses them to detect that the source was restored.
 	Cluster uint64    `json:"cluster,string"`
 	Seen    int64     `json:"seen"`
 	Put     *knownPut `json:"put,omitempty"`
 	Log     logPoint  `json:"log,omitzero"`
 	Copied  span      `json:"copied"`
-	// Others are gaps between the mirror's revisions in the destination. One more lies between Previous and the
-	// checkpoint's own revision, which the mirror cannot know when it writes.
+	// Others are ranges of revisions in the destination that other clients have made. Previous is the last revision that
+	// the mirror had accounted for when it wrote the checkpoint. Any revisions between Previous and the checkpoint's own
+	// revision also belong to other clients. They are not in Others, because the mirror cannot know in advance which
+	// revision its write will get.
 	Others   gaps  `json:"others,omitempty"`
 	Previous int64 `json:"previous,omitempty"`
-	// Announced is the digests of changes that are too large to share a transaction with the checkpoint, and follow it.
+	// Announced contains the digests of changes that are too large to share a transaction with the checkpoint. The mirror
+	// writes those changes right after this checkpoint.
 	Announced []byte `json:"announced,omitempty"`
-	// Stopped says how the source went back. The evidence itself goes away with the source's next writes and compaction.
+	// Stopped describes the evidence that the source was restored, if a run has stopped for that reason. It is stored
+	// because the evidence itself disappears with the source's next writes and compaction.
 	Stopped string `json:"stopped,omitempty"`
 	// Direction is explained in swapped.go, and Proof in provenance.go.
 	Direction direction `json:"direction,omitzero"`
 	Proof     proof     `json:"proof,omitzero"`
 }
 
-// span is the revisions of the source whose changes have all reached the copy. From is 0 once a comparison has ended.
+// span is the range of the source's revisions whose changes have all reached the copy. From is 0 once a comparison has
+// finished, because the copy then reflects all revisions up to Through.
 type span struct {
 	From    int64 `json:"from,omitempty"`
 	Through int64 `json:"through"`
@@ -74,7 +83,7 @@ func (c checkpoint) announces(pair *mvccpb.KeyValue) bool {
 	return bytes.Contains(c.Announced, change{key: pair.Key, value: pair.Value}.digest())
 }
 
-// IsCheckpoint reports whether a key is one in which a mirror notes how far it has come.
+// IsCheckpoint reports whether key is a checkpoint key, in which a mirror records how far it has got.
 func IsCheckpoint(key []byte) bool { return bytes.HasPrefix(key, []byte(checkpointPrefix)) }
 
 func (o *options) checkpointKey() []byte {
@@ -84,31 +93,33 @@ func (o *options) checkpointKey() []byte {
 	return []byte(checkpointPrefix + o.destPrefix)
 }
 
-// memory is the mirror's knowledge of its checkpoint.
+// memory is the mirror's in-memory state about its checkpoint, and about who has written to the destination.
 type memory struct {
-	// saved is the checkpoint in the destination, and savedAt its revision there, or 0 if there is none.
+	// saved is the checkpoint in the destination. savedAt is the checkpoint's ModRevision, or 0 if there is no checkpoint.
 	saved   checkpoint
 	savedAt int64
-	// examinedAt is a revision of the destination up to which the mirror knows of all writes. It passes savedAt only while
-	// a full destination takes no checkpoint.
+	// examinedAt is a revision of the destination up to which the mirror has accounted for all writes. It stays ahead of
+	// savedAt only while the destination is full, and therefore accepts no new checkpoint.
 	examinedAt int64
-	// sent is the last checkpoint that the mirror has tried to write, together with sentChanges. sentValue is its JSON.
+	// sent is the last checkpoint that the mirror has tried to write, and sentValue is its JSON. sentChanges are the
+	// changes in the same transaction.
 	sent        checkpoint
 	sentChanges []change
 	sentValue   []byte
 
 	history history
-	// discarded is proof.Discarded for the next checkpoint.
+	// discarded is the value of proof.Discarded for the next checkpoint.
 	discarded int64
 }
 
-// storedGaps leaves out those that a restore of the destination has taken away.
+// storedGaps returns the ranges of other clients' revisions that the saved checkpoint records. It leaves out the ranges
+// after the checkpoint's own revision, which a restore of the destination has removed.
 func (m *memory) storedGaps() gaps {
 	end, _ := m.saved.Others.find(m.savedAt)
 	return slices.Clone(m.saved.Others[:end]).between(m.saved.Previous, m.savedAt)
 }
 
-// nextCheckpoint returns a checkpoint with what is now known of the source.
+// nextCheckpoint returns a new checkpoint with the mirror's current state, and with copied as its progress.
 func (m *mirror) nextCheckpoint(copied span) checkpoint {
 	next := checkpoint{
 		Format: checkpointFormat, Prefix: []byte(m.prefix), Cluster: m.source.id, Seen: m.source.revision, Log: m.log,
@@ -121,11 +132,13 @@ func (m *mirror) nextCheckpoint(copied span) checkpoint {
 	return next
 }
 
-// flatOpsMax is the most changes without conditions that stand directly in a transaction. More go into two nested ones,
-// which the server counts separately. So 128 changes and the checkpoint still fit a --max-txn-ops of 128.
+// flatOpsMax is the most changes that a transaction without per-key conditions lists directly. A larger number is split
+// between two nested transactions, whose operations the server counts separately. That way, 128 changes and the
+// checkpoint still fit a --max-txn-ops of 128.
 const flatOpsMax = 5
 
-// transaction returns the request that makes changes and replaces the checkpoint, or else reads the checkpoint.
+// transaction returns the request that applies changes and replaces the checkpoint with next. If a condition fails, the
+// request reads the checkpoint instead. transaction also stores next and changes in m.sent and m.sentChanges.
 func (m *mirror) transaction(changes []change, next checkpoint) *pb.TxnRequest {
 	next.Nonce = rand.Uint32() //nolint:gosec // it is no secret
 	m.sent, m.sentChanges = next, changes
@@ -144,7 +157,7 @@ func (m *mirror) transaction(changes []change, next checkpoint) *pb.TxnRequest {
 		if c.redundant {
 			continue
 		}
-		if needsKey { // such a put fails the transaction if its key is missing, and takes no second condition
+		if needsKey { // with IgnoreLease, a missing key fails the transaction without a second condition
 			op.GetRequestPut().IgnoreLease = true
 		}
 		ops = append(ops, op)
@@ -159,8 +172,9 @@ func (m *mirror) transaction(changes []change, next checkpoint) *pb.TxnRequest {
 	}
 }
 
-// withoutCheckpoint is for a full destination, which takes deletions but no put. The checkpoint that stays is merely
-// behind: the next start finds those keys missing on both sides.
+// withoutCheckpoint returns txn without the put of the checkpoint. It is for a full destination, which accepts
+// deletions but no puts. The old checkpoint is then merely behind, which is harmless: the next start finds the deleted
+// keys missing on both sides.
 func withoutCheckpoint(txn *pb.TxnRequest) *pb.TxnRequest {
 	return &pb.TxnRequest{Compare: txn.Compare, Success: txn.Success[:len(txn.Success)-1], Failure: txn.Failure}
 }
@@ -169,7 +183,11 @@ func nested(ops []*pb.RequestOp) *pb.RequestOp {
 	return &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Success: ops}}}
 }
 
-// settle takes the response to a transaction. If its condition has failed, an earlier attempt may have succeeded.
+// settle updates the mirror's memory from the response to a transaction. hasCheckpoint tells whether the transaction
+// included the put of the checkpoint.
+//
+// A failed condition is not an error if the destination already has the sent checkpoint, because an earlier attempt has
+// then succeeded. If only the condition on a key of the copy has failed, settle returns errUnexpected.
 func (m *mirror) settle(r *pb.TxnResponse, hasCheckpoint bool) error {
 	if err := m.checkDestination(r.Header); err != nil {
 		return err
@@ -194,7 +212,9 @@ func (m *mirror) settle(r *pb.TxnResponse, hasCheckpoint bool) error {
 
 var errCheckpointMoved = fmt.Errorf("another mirror writes to the copy, or the destination has gone back: %w", errAgain)
 
-// recognize fails unless a checkpoint, which may be nil, is the known one or the last that was sent.
+// recognize checks found, the checkpoint key as read from the destination, which is nil if the key is missing. If found
+// is the checkpoint that the mirror has last sent, recognize records that write as successful. If it is neither that
+// nor the saved checkpoint, recognize returns errCheckpointMoved.
 func (m *mirror) recognize(found *mvccpb.KeyValue) error {
 	switch {
 	case found != nil && bytes.Equal(found.Value, m.sentValue):
@@ -223,7 +243,7 @@ func (m *mirror) readCheckpoint(ctx context.Context) (*mvccpb.KeyValue, error) {
 	return onlyPair(r), m.checkDestination(r.Header)
 }
 
-// pollDestination fails if the checkpoint has changed behind the mirror's back.
+// pollDestination reads the checkpoint, and returns an error if something other than this mirror has changed it.
 func (m *mirror) pollDestination(ctx context.Context) error {
 	found, err := m.readCheckpoint(ctx)
 	if err != nil {
@@ -232,8 +252,9 @@ func (m *mirror) pollDestination(ctx context.Context) error {
 	return m.recognize(found)
 }
 
-// loadCheckpoint replaces the mirror's memory, but keeps the gaps that an unchanged checkpoint had no space for. A
-// value that is no checkpoint leaves Format at 0.
+// loadCheckpoint reads the checkpoint, and rebuilds the mirror's memory from it. If the checkpoint has not changed, the
+// gaps and proven revisions in memory are kept, because a checkpoint has space for only some of them. If the stored
+// value is not a valid checkpoint, m.saved.Format stays 0.
 func (m *mirror) loadCheckpoint(ctx context.Context) error {
 	found, err := m.readCheckpoint(ctx)
 	if m.dryRun && errors.Is(err, rpctypes.ErrGRPCPermissionDenied) {
@@ -251,7 +272,8 @@ func (m *mirror) loadCheckpoint(ctx context.Context) error {
 	}
 	m.history = historyFrom(m.savedAt, m.storedGaps())
 	m.history.proven = m.storedProof()
-	m.discarded = min(m.saved.Proof.Discarded, m.savedAt) // an import into another cluster gives other revisions
+	// Discarded can exceed savedAt if the keys were imported into another cluster, where they got other revisions.
+	m.discarded = min(m.saved.Proof.Discarded, m.savedAt)
 	if m.savedAt == known.savedAt && m.saved.Nonce == known.saved.Nonce {
 		end, _ := known.history.gaps.find(m.savedAt)
 		m.history.gaps = known.history.gaps[:end]

@@ -23,7 +23,8 @@ import (
 
 const (
 	retryDelay = 250 * time.Millisecond
-	// grownTimeoutMax ends the doubling of a request's timeout, without which a large one could never pass a slow link.
+	// grownTimeoutMax is the timeout from which a request's timeout stops doubling. The timeout doubles after each attempt
+	// that runs out of time, because a large request could otherwise never get through a slow link.
 	grownTimeoutMax = time.Minute
 )
 
@@ -34,25 +35,27 @@ const (
 	sideDestination side = "destination"
 )
 
-// cluster is the connection to one side.
+// cluster is the connection to one side of the mirror, the source or the destination.
 type cluster struct {
 	side side
 	env  *cli.Env
-	// first and end are the range of its prefix.
+	// first and end are the key range of this side's prefix.
 	first, end []byte
 
 	client *clientv3.Client
-	// kv fails at once without a connection, and says why. clientv3's own would wait for the timeout.
+	// kv fails at once if there is no connection, with an error that gives the reason. clientv3's own KV would wait for
+	// the timeout.
 	kv          pb.KVClient
 	leases      pb.LeaseClient
 	maintenance pb.MaintenanceClient
-	// deletions is kv.Deletions for its prefix.
+	// deletions calls kv.Deletions for this side's prefix.
 	deletions func(ctx context.Context, first, last int64, visit func(key []byte, revision int64)) (int64, error)
-	// denied is the remedy for a refused login or permission.
+	// denied is the advice to print if this side rejects the login or denies a permission.
 	denied string
-	// full means that it has refused a write for lack of space. Only a write ends that outage, since reads still work.
+	// full is true if this side has rejected a write for lack of space. Reads still work then, so only a successful write
+	// ends that outage.
 	full bool
-	// id and revision are the latest that it has shown, or 0.
+	// id and revision are the latest cluster ID and revision that this side has reported, or 0.
 	id       uint64
 	revision int64
 }
@@ -68,13 +71,15 @@ func (c *cluster) close() {
 	}
 }
 
-// header makes the cheapest linearizable read that a user with access only to the prefix may make.
+// header returns the response header of a linearizable read. It uses the cheapest read that is allowed to a user who
+// has access only to the prefix.
 func (c *cluster) header(ctx context.Context) (*pb.ResponseHeader, error) {
 	r, err := c.kv.Range(ctx, &pb.RangeRequest{Key: c.first, CountOnly: true})
 	return r.GetHeader(), err
 }
 
-// observe notes a header. It returns how that contradicts the earlier ones, or "".
+// observe stores the cluster ID and the revision from a response header. If the ID has changed or the revision has
+// fallen, it returns a description of that change. Otherwise it returns "".
 func (c *cluster) observe(h *pb.ResponseHeader) (change string) {
 	switch {
 	case c.id != 0 && h.GetClusterId() != c.id:
@@ -86,7 +91,7 @@ func (c *cluster) observe(h *pb.ResponseHeader) (change string) {
 	return change
 }
 
-// describe returns an error's text, with this side's flags.
+// describe returns the text of err. For the destination, it rewrites the flags in the text to the destination's flags.
 func (c *cluster) describe(err error) string {
 	text := status.Convert(err).Message()
 	if c.side == sideDestination {
@@ -95,7 +100,8 @@ func (c *cluster) describe(err error) string {
 	return text
 }
 
-// blame names the side in an error. troupectl's general remedies would name the source's flags for both.
+// blame prefixes err with the name of this side. For a failure of the destination it also supplies the advice, because
+// troupectl's general advice would name the source's flags.
 func (c *cluster) blame(err error) error {
 	if c.side == sideSource || concluded(err) {
 		return fmt.Errorf("%s: %w", c.side, rpctypes.Error(err))
@@ -110,7 +116,7 @@ func (c *cluster) blame(err error) error {
 	return advised
 }
 
-// connect waits for a side that is down, unless the command is meant to end.
+// connect connects to one side. If that side is down, connect keeps trying, except with --once or --dry-run.
 func (m *mirror) connect(ctx context.Context, c *cluster) error {
 	for {
 		client, err := c.env.Admin(ctx)
@@ -135,7 +141,8 @@ func (m *mirror) connect(ctx context.Context, c *cluster) error {
 // request is one attempt at a call that is safe to repeat.
 type request func(context.Context) error
 
-// try makes one attempt. An outage is reported, and is no error.
+// try makes one attempt at a request. After a transient failure, it reports the outage to the user, and returns false
+// without an error.
 func (m *mirror) try(ctx context.Context, c *cluster, timeout time.Duration, do request) (answered bool, _ error) {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -157,12 +164,12 @@ func (m *mirror) try(ctx context.Context, c *cluster, timeout time.Duration, do 
 	}
 }
 
-// retry repeats a request until it is answered or refused.
+// retry repeats a request until it succeeds or fails with a permanent error.
 func (m *mirror) retry(ctx context.Context, c *cluster, do request) error {
 	return m.retryAfter(ctx, c, func(context.Context) error { return nil }, do)
 }
 
-// retryAfter is retry with a step before each attempt, which has no timeout.
+// retryAfter is like retry, but calls prepare before each attempt. The timeout does not apply to prepare.
 func (m *mirror) retryAfter(ctx context.Context, c *cluster, prepare, do request) error {
 	for timeout := c.env.CommandTimeout(); ; {
 		if err := prepare(ctx); err != nil {
@@ -175,7 +182,7 @@ func (m *mirror) retryAfter(ctx context.Context, c *cluster, prepare, do request
 		if time.Since(began) >= timeout && timeout < grownTimeoutMax {
 			timeout *= 2
 		}
-		if c == m.destination { // this keeps the lag up to date
+		if c == m.destination { // poll the source meanwhile, so that the reported lag stays current
 			if _, err := m.try(ctx, m.source, c.env.CommandTimeout(), m.pollSource); err != nil {
 				return err
 			}
@@ -186,8 +193,9 @@ func (m *mirror) retryAfter(ctx context.Context, c *cluster, prepare, do request
 	}
 }
 
-// transient reports whether a failure can pass without a change to the mirror. That includes a full quota. It lists
-// the others, because etcd gives many passing failures the code Unknown.
+// transient reports whether err may go away without any change to the mirror's command. That includes a full quota.
+// transient lists the permanent errors and treats all others as transient, because etcd gives many temporary failures
+// the code Unknown.
 func transient(err error) bool {
 	if concluded(err) || pager.TooLarge(err) {
 		return false

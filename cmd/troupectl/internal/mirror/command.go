@@ -14,12 +14,13 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-// options hold the flags, apart from those of the connections.
+// options holds the flags of make-mirror, except the flags for connecting.
 type options struct {
 	prefix, destPrefix string
 	noDestPrefix       bool
 	name               string
-	// replayFrom is --rev. Unless it is 0, no comparison corrects the copy.
+	// replayFrom is the value of --rev. If it is not 0, the mirror only replays changes, and no comparison corrects the
+	// copy.
 	replayFrom   int64
 	txnOpsMax    uint
 	once, dryRun bool
@@ -79,9 +80,12 @@ overwrite a cluster from its own copy, or run against the direction of a later f
 	return cli.DetailedExits(cmd)
 }
 
-// complete refuses flags that contradict each other, and fills in the destination's prefix.
+// complete returns an error if flags contradict each other. It also fills in the defaults that depend on other flags,
+// such as the destination's prefix.
 func (o *options) complete() error {
-	o.once = o.once || o.overwrite // left in a supervisor's command, it would undo the next failover
+	// --overwrite implies --once, so that nobody leaves it in a supervisor's command. There it would undo the writes of
+	// the next failover.
+	o.once = o.once || o.overwrite
 	if !o.noDestPrefix {
 		o.destPrefix = cmp.Or(o.destPrefix, o.prefix)
 	}
@@ -103,14 +107,15 @@ func (o *options) complete() error {
 
 func (o *options) replays() bool { return o.replayFrom > 0 }
 
-// ends reports whether the command ends by itself.
+// ends reports whether the command exits by itself, rather than following the source forever.
 func (o *options) ends() bool { return o.once || o.dryRun }
 
 func (o *options) overlap() bool {
 	return strings.HasPrefix(o.prefix, o.destPrefix) || strings.HasPrefix(o.destPrefix, o.prefix)
 }
 
-// guards reports whether the mirror stops rather than lose what only the copy has.
+// guards reports whether the mirror must stop rather than destroy data that only the copy has. That holds unless
+// --overwrite or --dry-run is set.
 func (o *options) guards() bool { return !o.overwrite && !o.dryRun }
 
 func (o *options) overlapError(evidence string) error {

@@ -1,8 +1,12 @@
 package mirror
 
-// A gap shows only in the answer to a transaction, which may have undone somebody else's write by then. So each change
-// carries a condition that its key is as the mirror has left it. One for each key fits --max-txn-ops, which counts
-// conditions apart from operations. If one fails, the mirror reads the keys, and stops only if it would undo something.
+// This file keeps the mirror from undoing another client's write to the copy. The mirror learns of other clients'
+// revisions (see others.go) only from the response to its own transaction. By then, that transaction may already have
+// overwritten what another client wrote.
+//
+// So each change carries the condition that its key is still as the mirror has left it. One condition for each key fits
+// within --max-txn-ops, because the server counts conditions separately from operations. If a condition fails, the
+// mirror reads the keys, and stops only if a change would really undo another client's write.
 
 import (
 	"bytes"
@@ -17,21 +21,22 @@ import (
 	"troupe/cmd/troupectl/internal/pager"
 )
 
-// expectation is what a change expects of its key in the copy.
+// expectation is the state in which a change expects to find its key in the copy.
 type expectation uint8
 
 const (
-	// expectNothing is for a first start and --overwrite.
+	// expectNothing adds no condition. It is used on a first start and with --overwrite.
 	expectNothing expectation = iota
-	// expectUntouched accepts a missing key.
+	// expectUntouched requires that no other client has written the key. The key may be missing.
 	expectUntouched
 	expectPresent
 	expectAbsent
-	// expectSeen demands the revision that inspect has read.
+	// expectSeen requires the key to have the ModRevision that inspect has read.
 	expectSeen
 )
 
-// then returns the expectation of a change that stands for two of one key.
+// then returns the expectation for a change that replaces two consecutive changes of one key. e is the expectation of
+// the first change, and next that of the second.
 func (e expectation) then(next expectation) expectation {
 	if e == expectPresent && next != expectPresent {
 		return expectUntouched
@@ -39,7 +44,9 @@ func (e expectation) then(next expectation) expectation {
 	return e
 }
 
-// expectationOf knows that a replay lacks the keys from before --rev, and may meet those of its earlier runs.
+// expectationOf returns what the change for a source event expects of its key in the copy. A replay with --rev expects
+// less than a normal run. Its copy may lack the keys that were created before --rev, and may already have keys from an
+// earlier run of the same replay.
 func (o *options) expectationOf(event *mvccpb.Event) expectation {
 	switch {
 	case !o.guards():
@@ -54,7 +61,9 @@ func (o *options) expectationOf(event *mvccpb.Event) expectation {
 	return expectAbsent
 }
 
-// condition returns a change's condition, or nil. needsKey means that it also holds for a key that others have deleted.
+// condition returns the comparison that enforces the expectation of c, or nil if none is needed. needsKey is true if
+// the key must exist, but the comparison would also succeed after another client has deleted the key. The caller must
+// then check for a missing key in another way.
 func (h *history) condition(c change) (_ *pb.Compare, needsKey bool) {
 	result := pb.Compare_EQUAL
 	revision := h.ownPut(c.key)
@@ -72,8 +81,11 @@ func (h *history) condition(c change) (_ *pb.Compare, needsKey bool) {
 	}, needsKey
 }
 
-// undoes says what a change would undo of a key, which may be nil, or returns "". A key that the source creates may
-// replace one from before the first start, or one whose deletion the mirror has missed.
+// undoes returns a description of the other client's write that c would undo, or "" if there is none. found is the
+// key's current version in the copy, or nil if the key is missing.
+//
+// It is not a conflict by itself if the source creates a key that the copy already has. The old key may date from
+// before the mirror's first start, or the mirror may have missed its deletion.
 func (h *history) undoes(c change, found *mvccpb.KeyValue) string {
 	switch revision := found.GetModRevision(); {
 	case found == nil && c.expects == expectPresent:
@@ -85,11 +97,15 @@ func (h *history) undoes(c change, found *mvccpb.KeyValue) string {
 	return ""
 }
 
-// errUnexpected means that a transaction has changed nothing, because of a key's condition.
+// errUnexpected means that a transaction has changed nothing, because the condition on a key of the copy has failed.
 var errUnexpected = errors.New("a key of the copy is not as expected")
 
-// commitGuarded is commit for changes with expectations. If their conditions do not fit a transaction, a whole unit
-// stays whole, and is only inspected just before.
+// commitGuarded is like commit, but also handles the changes' expectations. If a condition fails, it calls inspect and
+// tries again.
+//
+// whole is true if the changes must not be split, because they are a single unit. If such changes do not fit into one
+// transaction together with their conditions, commitGuarded inspects the keys, and then commits the changes without
+// conditions.
 func (m *mirror) commitGuarded(ctx context.Context, changes []change, copied span, whole bool) error {
 	guarded := changes[0].expects != expectNothing
 	if full := len(changes) >= m.opsMax() && len(changes) > flatOpsMax; !guarded || !full {
@@ -115,7 +131,8 @@ func (m *mirror) commitGuarded(ctx context.Context, changes []change, copied spa
 	return m.commit(ctx, bare, m.nextCheckpoint(copied))
 }
 
-// inspect fails if a change would undo somebody else's write. Otherwise it makes each expect what it has read.
+// inspect reads the keys of changes from the copy, and returns an error if a change would undo another client's write.
+// Otherwise it updates each change to expect exactly the ModRevision that it has read.
 func (m *mirror) inspect(ctx context.Context, changes []change) error {
 	var request pb.TxnRequest
 	for _, c := range changes {
@@ -146,9 +163,14 @@ func (m *mirror) inspect(ctx context.Context, changes []change) error {
 	return nil
 }
 
-// protectKey lets a change pass if somebody else has put the value that the key had already. If they have put the
-// change's own value, it is redundant. It may be the echo of that very put, which an opposite mirror has copied to the
-// source. Writing it would end the key's lease, and be copied again without end.
+// protectKey returns an error if c would undo another client's write. found is the key's version in the copy, or nil.
+// There are two exceptions.
+//
+// If the other client has only put the value that the key already had, the change may go ahead.
+//
+// If the other client has put the same value as c, the change is redundant and must not be written. c may be an echo of
+// that very put, which a mirror of the opposite direction has copied to the source. Writing it would detach the key
+// from its lease, and the two mirrors would copy the put back and forth forever.
 func (m *mirror) protectKey(ctx context.Context, c change, found *mvccpb.KeyValue) (redundant bool, _ error) {
 	evidence := m.history.undoes(c, found)
 	if evidence == "" {
@@ -168,14 +190,15 @@ func (m *mirror) protectKey(ctx context.Context, c change, found *mvccpb.KeyValu
 			return false, nil
 		}
 	}
-	if err := m.retry(ctx, d, m.pollDestination); err != nil { // it may be the write of another mirror
+	if err := m.retry(ctx, d, m.pollDestination); err != nil { // the write may be another mirror's
 		return false, err
 	}
 	return false, d.blame(copyNewerError{fmt.Sprintf("%s the key %.200q", evidence, c.key), found.GetModRevision()})
 }
 
-// sourceHad reports whether a pair of the copy, which may be nil, is known to have the source's value at a revision.
-// Such a write of somebody else has changed nothing that the mirror could undo, unless it has added a lease.
+// sourceHad reports whether copied, a key of the copy, is known to have the value that the source had at revision. It
+// returns false if copied is nil or has a lease. If it returns true, another client's write of that key has changed
+// nothing that the mirror could undo.
 func (m *mirror) sourceHad(ctx context.Context, copied *mvccpb.KeyValue, revision int64) bool {
 	if copied == nil || copied.Lease != 0 || revision <= 0 {
 		return false

@@ -13,7 +13,7 @@ import (
 	"troupe/cmd/troupectl/internal/pager"
 )
 
-// cursor reads one side's prefix in the order of its keys, and waits out outages.
+// cursor reads the keys of one side's prefix in order. It keeps retrying through an outage.
 type cursor struct {
 	mirror  *mirror
 	cluster *cluster
@@ -21,12 +21,12 @@ type cursor struct {
 	page    []*mvccpb.KeyValue
 }
 
-// newCursor reads at a revision, or the latest state for 0.
+// newCursor returns a cursor that reads at revision. With revision 0, each page shows the latest state.
 func (m *mirror) newCursor(c *cluster, revision int64) *cursor {
 	return m.cursorOver(c, pager.Range{Revision: revision})
 }
 
-// newKeyCursor reads the latest state without the values.
+// newKeyCursor returns a cursor that reads the latest keys without their values.
 func (m *mirror) newKeyCursor(c *cluster) *cursor {
 	return m.cursorOver(c, pager.Range{KeysOnly: true})
 }
@@ -55,7 +55,8 @@ func (c *cursor) peek(ctx context.Context) (*mvccpb.KeyValue, error) {
 	return c.page[0], nil
 }
 
-// verifyPage follows each page, because the source may be restored between any two.
+// verifyPage runs after each page of the source, and checks that the source has not been restored. A restore can happen
+// between any two pages.
 func (c *cursor) verifyPage(ctx context.Context) error {
 	if c.cluster.side == sideDestination {
 		return nil

@@ -1,15 +1,22 @@
 package mirror
 
-// Applications may move to the copy while the mirror still runs. Its next transaction moves the checkpoint past their
-// writes, so a key's revision alone no longer tells who has written it. But the mirror knows its own revisions, and the
-// gaps between them are everybody else's. If it has written at 10 and at 14, a key of revision 12 is not its own.
+// This file tracks which revisions of the destination other clients have made.
 //
-// Most gaps are writes outside the prefix. So while there are gaps, the mirror watches the prefix, and forgets those
-// that have left no event. It never waits for that watch: the conditions of its writes (conditions.go) and the gaps in
-// its checkpoint cover what the watch has not reached. The first event of somebody else has one of two effects:
+// Applications may fail over to the copy while the mirror still runs. The mirror's next transaction moves the
+// checkpoint past their writes, so comparing a key's revision with the checkpoint's does not show who has written the
+// key. But the mirror remembers the revisions of its own writes, and the gaps between those belong to other clients. If
+// the mirror has written at revisions 10 and 14, a key with the ModRevision 12 is not from the mirror.
 //
-//   - With --prune the whole prefix is the mirror's, so a comparison judges the write.
-//   - Without it, others may have their own keys there, and write faster than the link can carry. The watch ends.
+// Most gaps are harmless writes outside the prefix. So while there are gaps, the mirror watches the prefix in the
+// destination, and forgets each gap for which the watch has no event. The mirror never waits for that watch. Until the
+// watch has caught up, the conditions on the mirror's writes (conditions.go) and the gaps in the checkpoint protect the
+// copy.
+//
+// The effect of the first event from another client depends on --prune:
+//   - With --prune, the whole prefix belongs to the mirror. So the mirror runs a comparison, which decides whether it
+//     must stop.
+//   - Without --prune, other clients may keep their own keys under the prefix, and may write them faster than the link
+//     to the mirror can carry the events. So the mirror only ends the watch.
 
 import (
 	"context"
@@ -23,24 +30,29 @@ import (
 )
 
 const (
-	// gapsMax bounds the gaps in memory, and storedGapsMax those in a checkpoint. The oldest and the newest stay.
+	// gapsMax limits the number of gaps in memory, and storedGapsMax the number in a checkpoint. If there are more, the
+	// oldest and the newest gaps are kept.
 	gapsMax       = 4096
 	storedGapsMax = 16
-	// ownKeysMax keeps history.own at about 20 MiB. Beyond it, the mirror trusts all that was written so far.
+	// ownKeysMax limits history.own to about 20 MiB. If the map is full and cannot be shrunk enough, the mirror empties
+	// it, and moves history.trusted past all writes so far.
 	ownKeysMax = 400_000
-	// watchLinger is how long the watch outlasts the last gap. It brings back every value that the mirror writes.
+	// watchLinger is how long the watch of the destination stays open after it has caught up. The watch does not stay open
+	// for good, because it sends every value that the mirror writes back over the link.
 	watchLinger = 10 * time.Second
 )
 
-// gap is the first and the last of some revisions of the destination that others have made.
+// gap is an inclusive range of the destination's revisions, given as its first and last revision. It usually stands for
+// revisions that other clients have made.
 type gap [2]int64
 
 func (g gap) has(revision int64) bool { return g[0] <= revision && revision <= g[1] }
 
-// gaps are in ascending order.
+// gaps is a list of revision ranges in ascending order.
 type gaps []gap
 
-// find returns the index of the gap with a revision, or else of the next one.
+// find returns the index of the gap that contains revision. If no gap does, it returns false and the index of the next
+// gap after revision.
 func (gs gaps) find(revision int64) (index int, found bool) {
 	index, _ = slices.BinarySearchFunc(gs, revision, func(g gap, revision int64) int { return int(g[1] - revision) })
 	return index, index < len(gs) && gs[index].has(revision)
@@ -51,7 +63,8 @@ func (gs gaps) has(revision int64) bool {
 	return found
 }
 
-// between returns the gaps with one more for the revisions between two, if there are any.
+// between appends a gap for the revisions strictly between earlier and later. It returns gs unchanged if there are no
+// such revisions, or if earlier is 0.
 func (gs gaps) between(earlier, later int64) gaps {
 	if earlier == 0 || later <= earlier+1 {
 		return gs
@@ -59,7 +72,7 @@ func (gs gaps) between(earlier, later int64) gaps {
 	return append(gs, gap{earlier + 1, later - 1})
 }
 
-// ends returns a copy of at most n gaps: the oldest and the newest.
+// ends returns a copy of gs with at most n gaps. If there are more, it keeps the n/2 oldest and the n/2 newest.
 func (gs gaps) ends(n int) gaps {
 	if len(gs) <= n {
 		return slices.Clone(gs)
@@ -67,23 +80,26 @@ func (gs gaps) ends(n int) gaps {
 	return slices.Concat(gs[:n/2], gs[len(gs)-n/2:])
 }
 
-// history says who has made the destination's revisions. Each of them is at most the next: trusted, watched, last.
+// history records which of the destination's revisions the mirror has made, and which may be other clients' writes to
+// the copy. The invariant is trusted <= watched <= last.
 type history struct {
-	// trusted is a revision up to which others have changed no key that the source has.
+	// trusted is a revision up to which other clients have changed no key of the copy that the source also has.
 	trusted int64
-	// watched is the revision up to which the watch has nothing more to tell.
+	// watched is the revision up to which the mirror needs no further events from the watch of the destination.
 	watched int64
-	// last is the latest revision that is accounted for.
+	// last is the latest revision that the history has accounted for.
 	last int64
-	// gaps may hold others' writes under the prefix.
+	// gaps are the revisions that may contain other clients' writes under the prefix.
 	gaps gaps
-	// own has the revisions of the mirror's puts after trusted, by the hash of the key.
+	// own maps the hash of a key to the revision of the mirror's last put of that key. It covers the puts after trusted.
 	own map[uint64]int64
-	// shared means that others write under the prefix.
+	// shared is true once the watch has shown that another client writes under the prefix.
 	shared bool
-	// proven are revisions that hold no key of others. provenance.go says what for.
+	// proven are revisions that are known not to be the ModRevision of any key of another client. provenance.go uses them
+	// to decide whether a key that only the destination has may be deleted.
 	proven gaps
-	// forgotten is a revision up to which gaps were dropped, so that the watch may take others' writes for the mirror's.
+	// forgotten is a revision up to which gaps have been dropped because of gapsMax. Up to that revision, the watch may
+	// mistake another client's write for the mirror's own, so the watch proves nothing there.
 	forgotten int64
 }
 
@@ -91,7 +107,8 @@ func historyFrom(revision int64, older gaps) history {
 	return history{trusted: revision, watched: revision, last: revision, gaps: older}
 }
 
-// restart begins again at a revision. What is proven stays true.
+// restart resets the history so that it begins at revision, with older as the gaps before that. It keeps the proven
+// revisions, which stay valid.
 func (h *history) restart(revision int64, older gaps) {
 	proven := h.proven
 	*h = historyFrom(revision, older)
@@ -103,9 +120,9 @@ var keySeed = maphash.MakeSeed()
 // ownPut returns the revision at which the mirror has last put a key, or 0 if it does not remember.
 func (h *history) ownPut(key []byte) int64 { return h.own[maphash.Bytes(keySeed, key)] }
 
-// wrote notes a revision of the mirror.
+// wrote records that the mirror has made revision in the destination, with these changes.
 func (h *history) wrote(revision int64, changes []change) {
-	if revision <= h.last { // the destination has gone back
+	if revision <= h.last { // the destination was restored to an earlier revision
 		*h = historyFrom(revision, nil)
 		return
 	}
@@ -145,13 +162,14 @@ func (h *history) wrote(revision int64, changes []change) {
 	}
 }
 
-// pass notes that nobody else has written under the prefix after watched, up to a revision.
+// pass records that no other client has written under the prefix after h.watched, up to and including revision. It
+// removes the gaps that this clears.
 func (h *history) pass(revision int64) {
 	if revision <= h.watched {
 		return
 	}
 	first, cut := h.gaps.find(h.watched)
-	if cut && (h.trusted != h.watched || h.gaps[first][1] == h.watched) { // this watch has not seen its beginning
+	if cut && (h.trusted != h.watched || h.gaps[first][1] == h.watched) { // keep a gap whose start was not watched
 		first++
 	}
 	end, _ := h.gaps.find(revision + 1)
@@ -164,9 +182,10 @@ func (h *history) pass(revision int64) {
 	h.last = max(h.last, revision)
 }
 
-// see takes a response of the watch, and reports whether it has somebody else's write. No write may be on its way.
+// see handles a response from the watch of the destination, and reports whether it contains a write by another client.
+// It must not be called while a write of the mirror is in flight, because that write would look like another client's.
 func (h *history) see(r *pb.WatchResponse) (foreign bool) {
-	if r.CompactRevision != 0 { // the gaps before it stay, and so does trusted
+	if r.CompactRevision != 0 { // skip the compacted revisions, but keep their gaps and leave trusted as it is
 		h.watched = max(h.watched, r.CompactRevision-1)
 		h.gaps = h.gaps.between(h.last, h.watched+1)
 		h.last = max(h.last, h.watched)
@@ -186,9 +205,9 @@ func (h *history) see(r *pb.WatchResponse) (foreign bool) {
 	return false
 }
 
-// lookout is the watch of the destination's prefix.
+// lookout is the watch of the destination's prefix, with which the mirror looks for other clients' writes.
 type lookout struct {
-	// watch is nil unless a stream is open, which cancel ends.
+	// watch is nil unless a stream is open. cancel ends that stream.
 	watch          *watch
 	cancel         context.CancelFunc
 	opened, needed time.Time
@@ -203,7 +222,9 @@ func (l *lookout) close() {
 
 var errOthersWrite = fmt.Errorf("somebody else has written to the copy: %w", errAgain)
 
-// watchCopy takes what the watch has delivered, and opens or ends it. A stream that fails is opened again.
+// watchCopy handles the responses that the watch of the destination has delivered so far, without waiting for more. It
+// opens the watch if there are unwatched revisions, also after a stream has failed, and closes the watch when it is no
+// longer needed. With --prune, it returns errOthersWrite if another client has written under the prefix.
 func (m *mirror) watchCopy(ctx context.Context) error {
 	l, h := &m.lookout, &m.history
 	if m.ends() || h.shared {
@@ -241,7 +262,8 @@ func (m *mirror) watchCopy(ctx context.Context) error {
 	return nil
 }
 
-// recordWrite keeps the revision that has stopped the mirror in the checkpoint, so that further starts stop too.
+// recordWrite adds revision, the other client's write that has stopped the mirror, to the gaps in the checkpoint. That
+// makes later starts of the mirror stop too.
 func (m *mirror) recordWrite(ctx context.Context, revision int64) {
 	stored := m.storedGaps()
 	index, found := stored.find(revision)

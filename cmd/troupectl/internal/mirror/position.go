@@ -5,14 +5,16 @@ import (
 	"time"
 )
 
-// sightingsMax bounds the memory of a long outage. Beyond it, the lag is overstated while the mirror catches up.
+// sightingsMax limits the length of position.ahead during a long outage. Later revisions then share the time of the
+// last entry, so the lag is overstated while the mirror catches up.
 const sightingsMax = 4096
 
-// position is how far the copy has come. Revisions carry no time, so the lag counts from when the mirror saw them.
+// position tracks how far the copy has got, and how far it lags behind the source. Revisions carry no time, so the lag
+// is measured from the time at which the mirror first saw a revision.
 type position struct {
-	// revision is that of the source which the copy equals, or 0 before the first comparison has ended.
+	// revision is the source's revision that the copy equals. It is 0 until the first comparison has finished.
 	revision int64
-	// ahead lists later revisions of the source, oldest first.
+	// ahead lists the later revisions that the mirror has seen in the source, oldest first.
 	ahead []sighting
 }
 
@@ -43,7 +45,8 @@ func (p *position) sourceRevision() int64 {
 	return p.ahead[len(p.ahead)-1].revision
 }
 
-// lag returns for how long, at a given time, the oldest revision that the copy still lacks had been known.
+// lag returns how long before the time at the mirror first saw the oldest revision that the copy still lacks. It
+// returns 0 if the copy lacks none.
 func (p *position) lag(at time.Time) time.Duration {
 	if len(p.ahead) == 0 {
 		return 0

@@ -1,18 +1,24 @@
 package mirror
 
-// While the mirror is down, the source may delete a token and compact that deletion. The token is then a key that only
-// the destination has, just like one that somebody else keeps there. Without --prune, the mirror deletes the first kind
-// and leaves the second. It tells them apart by the key's revision in the destination, with either of two proofs:
+// This file decides whether a key that only the destination has came from the source.
 //
-//   - The checkpoint lists revisions in which no key of others lies. After a comparison, those are all but the
-//     revisions of the extra keys. The mirror's own follow, and those in which the watch has seen nobody else.
-//   - The destination's history shows that the same transaction has written the checkpoint. One of 0.12 does not
-//     count, since it may be that of an earlier source, whose keys the operator has kept with --overwrite.
+// Suppose that the source deletes an access token while the mirror is down, and then compacts that deletion. The token
+// is now a key that only the destination has, just like a key that another client keeps there. Without --prune, the
+// mirror must delete the token, but leave the other client's key. It tells them apart by the key's ModRevision in the
+// destination. Either of two proofs shows that the key came from the source:
 //
-// Forgetting a revision is safe: its key stays, and is reported.
+//   - The revision is among the proven revisions, at which no key of another client was written. The checkpoint lists
+//     them. After a comparison, all earlier revisions are proven, except those of the kept keys that only the
+//     destination has. Later, the mirror adds its own revisions, and those in which its watch has seen no other client.
+//   - The destination's history shows that the transaction at that revision also wrote the checkpoint. A checkpoint of
+//     troupectl 0.12 does not count. It may belong to an earlier source, whose keys the operator has kept with
+//     --overwrite.
 //
-// Both proofs show only that the source once had the key. A source that was restored or wiped lacks keys too, and the
-// copy may then be the only place that has them. So a comparison that cannot rule this out discards both proofs first.
+// It is safe to forget a proven revision. The key then stays in the copy, and is reported.
+//
+// Both proofs show only that the source once had the key, and not that the source has deleted it. A source that was
+// restored or wiped lacks keys too, and the copy may then be the only place that has them. So if a comparison cannot
+// rule that out, it first discards both kinds of proof.
 
 import (
 	"cmp"
@@ -25,25 +31,30 @@ import (
 )
 
 const (
-	// provenMax bounds the ranges in memory, and storedProvenMax those in a checkpoint. The longest stay.
+	// provenMax limits the number of proven ranges in memory, and storedProvenMax the number in a checkpoint. If there are
+	// more, the longest ranges are kept.
 	provenMax       = 1024
 	storedProvenMax = 8
-	// historyTimeMax bounds a comparison's reads for the second proof. Others may have millions of keys, and the
-	// comparison must end before the source's next compaction.
+	// historyTimeMax limits the total time that one comparison spends reading the destination's history to prove that keys
+	// came from the source. Other clients may have millions of keys there, and the comparison must finish before the
+	// source's next compaction.
 	historyTimeMax = 10 * time.Second
 )
 
-// proof is a part of the checkpoint.
+// proof is the part of the checkpoint that shows which keys of the destination came from the source.
 type proof struct {
-	// Cluster is the destination. An import of its keys into another cluster gives them other revisions.
+	// Cluster is the destination's cluster ID. The proof is valid only in that cluster, because an import of the keys into
+	// another cluster gives them other revisions.
 	Cluster uint64 `json:"cluster,string"`
-	// Revisions hold only keys that the source has had.
+	// Revisions are ranges of the destination's revisions. Any key under the prefix with its ModRevision in these ranges
+	// is a key that the source has had.
 	Revisions gaps `json:"revisions"`
-	// Discarded is the destination's revision when the proofs were last discarded. Only its later history is a proof.
+	// Discarded is the destination's revision at the time when the proofs were last discarded. Only the destination's
+	// history after that revision counts as proof.
 	Discarded int64 `json:"discarded,omitempty"`
 }
 
-// with adds some revisions, and joins the ranges that they touch. It overwrites gs.
+// with returns gs with the range added, merged with the ranges that it overlaps or touches. It modifies gs in place.
 func (gs gaps) with(added gap) gaps {
 	if added[0] > added[1] {
 		return gs
@@ -56,7 +67,7 @@ func (gs gaps) with(added gap) gaps {
 	return slices.Replace(gs, first, end, added).bounded()
 }
 
-// without takes one revision away. It overwrites gs.
+// without returns gs with one revision removed. It modifies gs in place.
 func (gs gaps) without(revision int64) gaps {
 	index, found := gs.find(revision)
 	if !found {
@@ -74,7 +85,7 @@ func (gs gaps) bounded() gaps {
 	return gs
 }
 
-// longest returns a copy of at most n ranges.
+// longest returns a copy of gs with only its n longest ranges, in ascending order.
 func (gs gaps) longest(n int) gaps {
 	kept := slices.Clone(gs)
 	if len(kept) > n {
@@ -89,7 +100,7 @@ func (m *mirror) nextProof() proof {
 	return proof{Cluster: m.destination.id, Revisions: m.history.proven.longest(storedProvenMax), Discarded: m.discarded}
 }
 
-// sourceDoubt is the reason why the source may have lost keys, rather than deleted them.
+// sourceDoubt is a reason to suspect that the source has lost keys, rather than deleted them.
 type sourceDoubt string
 
 const (
@@ -100,10 +111,13 @@ const (
 		"(the mirror's user must be allowed to call Status)"
 )
 
-// doubtAbout compares the source's log at the checkpoint with its log now.
+// doubtAbout returns the reason, if any, to suspect that the source has lost keys. then is the source's revision and
+// raft index at the checkpoint, and now is the current pair. empty tells whether the source has no key under the
+// prefix.
 //
-// An entry of the log makes at most one revision, also if it is a transaction or the expiry of a lease. A restore keeps
-// or raises the revision, but begins a new log, whose index lags from then on.
+// A raft entry creates at most one revision, even if it is a transaction or the expiry of a lease. So the revision
+// normally cannot grow by more than the index. A restore keeps or raises the revision, but begins a new log with a low
+// index.
 func doubtAbout(then, now logPoint, empty bool) sourceDoubt {
 	switch {
 	case empty:
@@ -116,8 +130,9 @@ func doubtAbout(then, now logPoint, empty bool) sourceDoubt {
 	return doubtNone
 }
 
-// reviewProofs discards the proofs if there is a doubt about the source. It must precede a comparison's first write,
-// because that write replaces the checkpoint's log point, and the next run would find no reason for doubt.
+// reviewProofs discards the proofs that keys came from the source, if the source may have lost keys. It must run before
+// the comparison's first write. That write replaces checkpoint.Log, so a later run would no longer see the reason for
+// the doubt.
 func (c *comparison) reviewProofs(ctx context.Context) error {
 	first, err := c.original.peek(ctx)
 	if err != nil {
@@ -140,7 +155,9 @@ func (c *comparison) reviewProofs(ctx context.Context) error {
 	return nil
 }
 
-// storedProof returns the proven revisions of the saved checkpoint, with its own.
+// storedProof returns the proven revisions that the saved checkpoint lists, plus the checkpoint's own revision. It
+// returns nil if those numbers cannot be this destination's revisions. That is so if the checkpoint names another
+// cluster, or if its own revision is not later than its field Previous.
 func (m *mirror) storedProof() gaps {
 	if m.saved.Proof.Cluster != m.destination.id || m.saved.Previous >= m.savedAt {
 		return nil
@@ -148,16 +165,17 @@ func (m *mirror) storedProof() gaps {
 	return slices.Clone(m.saved.Proof.Revisions).with(gap{m.savedAt, m.savedAt})
 }
 
-// pastWriters is what a comparison has read in the destination's history.
+// pastWriters caches what a comparison has read from the destination's history about who made each revision.
 type pastWriters struct {
-	// mirrored says for each revision that was read whether the mirror has made it.
+	// mirrored tells, for each revision that has been looked up, whether the mirror made that revision.
 	mirrored map[int64]bool
-	// compacted is a revision up to which the destination has no history.
+	// compacted is a revision up to which the destination's history is known to be compacted.
 	compacted int64
 	spent     time.Duration
 }
 
-// cameFromSource reports whether a key of the destination is known to be a copy that nobody else has changed.
+// cameFromSource reports whether a key of the destination is known to have been copied from the source, and not changed
+// by another client since.
 func (c *comparison) cameFromSource(ctx context.Context, copied *mvccpb.KeyValue) (bool, error) {
 	revision := copied.ModRevision
 	if c.found.doubt != doubtNone || c.before.laterWrite(nil, copied) != "" {

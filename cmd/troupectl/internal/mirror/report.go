@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// reportInterval is the pause between two lines about one state or one outage.
+	// reportInterval is the time between two printed lines about the same state or the same outage.
 	reportInterval = 30 * time.Second
 	redrawInterval = 100 * time.Millisecond
-	// busyKeyLagMin is the lag from which --coalesce is worth naming.
+	// busyKeyLagMin is the lag from which the mirror recommends --coalesce.
 	busyKeyLagMin = 3 * time.Second
 )
 
@@ -35,7 +35,7 @@ type statusLine struct {
 	LagSeconds   int64 `json:"lag_seconds"`
 	// Written counts the puts and deletions since the start.
 	Written int64 `json:"written"`
-	// Compared of Keys is the progress of a comparison.
+	// Compared and Keys show a comparison's progress: how many keys it has compared, and how many there are.
 	Compared int64 `json:"compared,omitempty"`
 	Keys     int64 `json:"keys,omitempty"`
 }
@@ -48,7 +48,7 @@ func (s statusLine) String() string {
 		s.State, s.Revision, s.LagRevisions, s.LagSeconds, s.Written)
 }
 
-// difference is the result of a comparison. In a dry run it says what would happen.
+// difference is the result of a comparison. In a dry run, it counts what a real run would do.
 type difference struct {
 	State       state `json:"state"`
 	Revision    int64 `json:"revision"`
@@ -58,13 +58,15 @@ type difference struct {
 	Deleted     int64 `json:"deleted"`
 	Extra       int64 `json:"extra"`
 	DryRun      bool  `json:"dry_run"`
-	// DeletionsLost means that some of the extra keys may be copies whose deletion the source has compacted.
+	// DeletionsLost is true if some of the Extra keys may be copies of keys that the source has deleted, because the
+	// source has compacted those deletions.
 	DeletionsLost bool `json:"deletions_lost,omitempty"`
-	// doubt is the reason why none of those keys was deleted, if there is one.
+	// doubt is the reason to suspect that the source has lost keys, if there is one. No extra key is then deleted merely
+	// because it came from the source.
 	doubt sourceDoubt
 }
 
-// plannedKey is a line of a dry run.
+// plannedKey is a line of a dry run's output, with what a real run would do to one key.
 type plannedKey struct {
 	Key    []byte `json:"key"`
 	Action action `json:"action"`
@@ -72,7 +74,8 @@ type plannedKey struct {
 
 type outage struct{ began, reported time.Time }
 
-// reporter prints progress to standard output, and trouble to standard error. A terminal also gets a live line.
+// reporter prints the progress to standard output, and problems to standard error. On a terminal, it also shows a
+// status line that is updated in place.
 type reporter struct {
 	env      *cli.Env
 	bar      cli.ProgressBar
@@ -124,7 +127,8 @@ func (r *reporter) available(s side) {
 	}
 }
 
-// busyKey warns if the mirror lags while it spends a round trip on each change of one key.
+// busyKey recommends --coalesce if the mirror lags. It is called when repeated changes of one key each cost a round
+// trip to the destination.
 func (r *reporter) busyKey() {
 	now := time.Now()
 	if lag := r.position.lag(now); lag >= busyKeyLagMin && now.Sub(r.advised) >= reportInterval {
@@ -137,11 +141,12 @@ func (r *reporter) busyKey() {
 func (r *reporter) status(s state) error { return r.show(statusLine{State: s}) }
 
 func (r *reporter) comparing(done, total int64) error {
-	r.last = stateComparing // a short comparison prints only its result
+	r.last = stateComparing // prevents a line for the new state, so a short comparison prints only its result
 	return r.show(statusLine{State: stateComparing, Compared: done, Keys: total})
 }
 
-// show prints a line if the state has changed, or the last line is old.
+// show prints a status line if the state has changed, or if reportInterval has passed since the last line. Otherwise it
+// only updates the terminal's live line.
 func (r *reporter) show(line statusLine) error {
 	now := time.Now()
 	line.Revision = r.position.revision

@@ -1,9 +1,13 @@
 package mirror
 
-// A restored source can keep its cluster ID, and have a higher revision than before by the time that the mirror
-// sees it: through --bump-revision, or through new writes. Following it would overwrite or prune the only copy
-// of the writes that its backup lacked. This file looks for evidence of that. Only an operator can start a mirror
-// that it has stopped, so a failed read is no evidence, and neither is a compaction alone.
+// This file detects that the source has been restored from a backup. Following such a source would overwrite or prune
+// the only copy of the writes that the backup lacked.
+//
+// The cluster ID and the revision are not enough for that. A restored source can keep its cluster ID. By the time that
+// the mirror sees it, it can also have a higher revision than before, through --bump-revision or through new writes.
+//
+// Once the mirror has stopped for this reason, only an operator can get it running again. So the mirror stops only on
+// positive evidence. A failed read is not evidence, and neither is a compaction alone.
 
 import (
 	"bytes"
@@ -20,10 +24,12 @@ import (
 )
 
 const (
-	// logSlack is how far the revision and the index of one Status response may be apart in time, in entries.
+	// logSlack is the tolerance, in raft entries, for comparing a revision with a raft index. A member reads the two
+	// values of a Status response at slightly different times.
 	logSlack = 10_000
-	// bumpMin stands in for the log of a source that refuses Status. It is half of the usual --bump-revision. At 10,000
-	// writes a second, a source needs 14 hours for as many.
+	// bumpMin is the smallest jump of the revision that suggests a restore if the source denies the Status call, so that
+	// its raft index is unknown. It is half of the usual --bump-revision. At 10,000 writes a second, a source needs 14
+	// hours for that many revisions.
 	bumpMin = 500_000_000
 )
 
@@ -33,8 +39,11 @@ type logPoint struct {
 	Index    int64 `json:"index"`
 }
 
-// checkBump takes a header that has not been observed yet. An entry of the log makes at most one revision, so only a
-// restore lets the revision outrun the index.
+// checkBump returns an error if the source was restored with a raised revision. It must be called before header is
+// passed to cluster.observe.
+//
+// A raft entry creates at most one revision, so only a restore lets the revision grow by more than the raft index.
+// checkBump reports a restore if it sees such a jump, and the last revision that the mirror saw is also compacted.
 func (m *mirror) checkBump(ctx context.Context, header *pb.ResponseHeader) error {
 	last := m.source.revision
 	known := m.log
@@ -63,7 +72,8 @@ func (m *mirror) checkBump(ctx context.Context, header *pb.ResponseHeader) error
 	return err
 }
 
-// logPoint returns a point near a revision. Its index is 0 if the user may not ask.
+// logPoint returns the revision and the applied index from a member's status. It fails if that member is more than
+// logSlack behind revision. If the user may not call Status, it returns revision with the index 0.
 func (c *cluster) logPoint(ctx context.Context, revision int64) (logPoint, error) {
 	r, err := c.maintenance.Status(ctx, &pb.StatusRequest{})
 	switch {
@@ -77,22 +87,25 @@ func (c *cluster) logPoint(ctx context.Context, revision int64) (logPoint, error
 	return logPoint{Revision: r.Header.GetRevision(), Index: int64(r.RaftAppliedIndex)}, nil //nolint:gosec // it fits
 }
 
-// knownPut is a put that the source has shown, and so must have in its history.
+// knownPut is a put that the mirror has seen in the source. If the source's history later lacks this put, the source
+// was restored.
 type knownPut struct {
 	Key      []byte `json:"key"`
 	Revision int64  `json:"revision"`
 	// ValueHash is the value's SHA-256.
 	ValueHash []byte `json:"hash"`
-	// SeenAt is a revision at which the key had this value. A comparison also finds puts from before a compaction.
+	// SeenAt is a revision at which the key had this value, and at which it can be read again. It can be later than
+	// Revision, because a comparison also finds puts whose own revision is already compacted.
 	SeenAt int64 `json:"seen_at"`
 }
 
-// is reports whether a pair, which may be nil, is the result of the put.
+// is reports whether pair has the revision and the value of the put. pair may be nil.
 func (p *knownPut) is(pair *mvccpb.KeyValue) bool {
 	return pair.GetModRevision() == p.Revision && bytes.Equal(hash(pair.GetValue()), p.ValueHash)
 }
 
-// notePut keeps the newest put, because a backup that lacks any put lacks that one.
+// notePut stores pair as m.lastPut, unless a newer put is already known. Only the newest put is needed, because a
+// backup that lacks any of the puts also lacks the newest.
 func (m *mirror) notePut(pair *mvccpb.KeyValue, seenAt int64) {
 	if m.lastPut == nil || pair.ModRevision >= m.lastPut.Revision {
 		m.lastPut = &knownPut{Key: pair.Key, Revision: pair.ModRevision, ValueHash: hash(pair.Value), SeenAt: seenAt}
@@ -104,7 +117,8 @@ func hash(value []byte) []byte {
 	return sum[:]
 }
 
-// newestPut returns the last put that a read can find, or nil. A nested transaction can put a key and then delete it.
+// newestPut returns the last put in events that a read at its revision can find, or nil. It skips a put whose key was
+// deleted in the same revision, which a nested transaction can do.
 func newestPut(events []*mvccpb.Event) *mvccpb.KeyValue {
 	deletedAt := map[string]int64{}
 	for _, event := range slices.Backward(events) {
@@ -118,8 +132,11 @@ func newestPut(events []*mvccpb.Event) *mvccpb.KeyValue {
 	return nil
 }
 
-// verifySource runs before anything from a new stream or page is applied. If the last put's revision is compacted, the
-// key's present state still tells, unless it is missing or newer: ordinary writes explain both.
+// verifySource returns an error if the source was restored. It polls the source, and checks that the source's history
+// still has m.lastPut. It runs before the mirror applies anything from a new watch stream or a new page.
+//
+// If the put's revision is compacted, verifySource checks the key's current version instead. A missing or newer version
+// proves nothing, because ordinary writes explain both. Any other version that differs from the put proves a restore.
 func (m *mirror) verifySource(ctx context.Context) error {
 	put := m.lastPut
 	if err := m.pollSource(ctx); err != nil || put == nil {
@@ -134,11 +151,11 @@ func (m *mirror) verifySource(ctx context.Context) error {
 		}
 	}
 	switch {
-	case errors.Is(err, rpctypes.ErrFutureRev): // the next attempt's poll decides
+	case errors.Is(err, rpctypes.ErrFutureRev): // retry, and let the next pollSource decide
 		return fmt.Errorf("it lacks revision %d", put.SeenAt)
 	case err != nil && transient(err):
 		return err
-	case err != nil: // waiting would not end a refusal
+	case err != nil: // a permanent error is no evidence, and retrying would not help
 		return nil
 	case !put.is(found):
 		return sourceReplacedError{fmt.Sprintf("it has lost the put of %.200q at revision %d", put.Key, put.Revision)}
@@ -146,7 +163,8 @@ func (m *mirror) verifySource(ctx context.Context) error {
 	return nil
 }
 
-// read returns a key, or nil. It is linearizable, so a member that lags cannot seem to have lost a write.
+// read returns the key's version at revision, or nil if the key did not exist. The read is linearizable, so that a
+// lagging member cannot appear to have lost a write.
 func (c *cluster) read(ctx context.Context, key []byte, revision int64) (*mvccpb.KeyValue, error) {
 	r, err := c.kv.Range(ctx, &pb.RangeRequest{Key: key, Revision: revision},
 		grpc.MaxCallRecvMsgSize(c.env.ResponseBytesMax()))

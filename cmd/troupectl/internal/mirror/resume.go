@@ -1,8 +1,11 @@
 package mirror
 
-// After a failover, applications write to the copy. Nobody can stop the mirror of a lost site beforehand, so it comes
-// back with that site: a supervisor starts it, or its connections work again. This file has the checks that it must
-// pass before it writes again. compare.go has those of single keys.
+// This file has the checks that the mirror must pass before it writes to the copy again after a start or an
+// interruption. The checks of single keys are in compare.go.
+//
+// After a failover, applications write to the copy. When a site is lost, nobody can stop the mirror there beforehand.
+// So the mirror comes back when that site does, because a supervisor starts it or its connections work again. It must
+// not overwrite the applications' writes then.
 
 import (
 	"context"
@@ -16,7 +19,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// resume fails unless the mirror may go on from its checkpoint, or begin without one.
+// resume loads the checkpoint. It returns an error unless the mirror may continue from that checkpoint or, if there is
+// none, may begin a new copy.
 func (m *mirror) resume(ctx context.Context) error {
 	if err := m.continueTimeline(ctx); err != nil {
 		return err
@@ -28,7 +32,9 @@ func (m *mirror) resume(ctx context.Context) error {
 	return m.refuseSwappedSides(ctx, opposites)
 }
 
-// continueTimeline reads the checkpoint, and fails unless the source continues the history that it describes.
+// continueTimeline loads the checkpoint, and returns an error unless the source is still on the timeline that the
+// checkpoint describes. With --overwrite or --dry-run, it only warns about a restored or replaced source, and discards
+// the checkpoint's contents.
 func (m *mirror) continueTimeline(ctx context.Context) error {
 	if err := m.retry(ctx, m.source, m.verifySource); err != nil {
 		return err
@@ -48,7 +54,8 @@ func (m *mirror) continueTimeline(ctx context.Context) error {
 		if err := m.wait(ctx, m.recheckAfter); err != nil {
 			return err
 		}
-		if err := m.retry(ctx, m.destination, m.pollDestination); err != nil { // the comparison must cover that write
+		// Read the destination's revision again, so that the comparison covers the announced write.
+		if err := m.retry(ctx, m.destination, m.pollDestination); err != nil {
 			return err
 		}
 	}
@@ -59,12 +66,12 @@ func (m *mirror) continueTimeline(ctx context.Context) error {
 	m.report.overridden(err, m.overwrite)
 	m.saved = checkpoint{}
 	m.direction.ID = newDirectionID()
-	m.history.proven = nil // what the new source lacks, it has not deleted
+	m.history.proven = nil // a key that the new source lacks was not deleted by that source
 	m.recall()
 	return m.retry(ctx, m.source, m.pollSource)
 }
 
-// recall takes over what the checkpoint knows of the source.
+// recall sets the mirror's state about the source from the saved checkpoint.
 func (m *mirror) recall() {
 	m.source.id = m.saved.Cluster
 	m.source.revision = m.saved.Seen
@@ -88,8 +95,11 @@ func (m *mirror) verifySaved(ctx context.Context) error {
 	return m.source.blame(sourceReplacedError{change})
 }
 
-// recordStop keeps a supervisor's next starts from following a source that went back. A source with another ID or
-// prefix needs no record, and may be a slip that must not stop the right mirror.
+// recordStop records in the checkpoint that the source was restored, so that the mirror also stops when a supervisor
+// starts it again.
+//
+// It records nothing if the source's cluster ID or prefix differs from the checkpoint's. Every start detects that
+// difference anyway. It may also be an operator error, which must not stop the mirror that has the right source.
 func (m *mirror) recordStop(ctx context.Context, change string) {
 	next := m.saved
 	sameSource := next.Format == checkpointFormat && next.Cluster == m.source.id && string(next.Prefix) == m.prefix
@@ -102,7 +112,7 @@ func (m *mirror) recordStop(ctx context.Context, change string) {
 	m.record(ctx, next)
 }
 
-// record makes one attempt to replace the checkpoint.
+// record makes a single attempt to replace the checkpoint with next, and only warns if that fails.
 func (m *mirror) record(ctx context.Context, next checkpoint) {
 	next.Proof = m.nextProof()
 	ctx, cancel := context.WithTimeout(ctx, m.destination.env.CommandTimeout())
@@ -112,11 +122,15 @@ func (m *mirror) record(ctx context.Context, next checkpoint) {
 	}
 }
 
-// probeTTL is the life of the lease that tells whether both sides are one cluster.
+// probeTTL is the TTL of the lease with which refuseOwnSource tests whether both sides are the same cluster.
 const probeTTL = time.Minute
 
-// refuseOwnSource fails if the mirror would copy its own writes. Separate clusters with equal flags have equal IDs, so
-// it grants a lease on one side, and looks for it on the other. That needs no permission.
+// refuseOwnSource returns an error if both sides are the same cluster and the prefixes overlap, so that the mirror
+// would copy its own writes.
+//
+// Equal cluster IDs do not prove that, because separate clusters that were bootstrapped with equal flags have equal
+// IDs. So refuseOwnSource grants a lease on one side, and looks for that lease on the other side. That needs no
+// permission.
 func (m *mirror) refuseOwnSource(ctx context.Context) error {
 	for m.source.id == m.destination.id && m.overlap() && !m.dryRun {
 		var lease int64
@@ -154,8 +168,11 @@ func (m *mirror) refuseOwnSource(ctx context.Context) error {
 
 var errCopyTouched = fmt.Errorf("others may have written to the copy during an interruption: %w", errAgain)
 
-// confirmCopy precedes each write. After an interruption, it leaves a copy that others have written to a comparison.
-// It does not need the source, so what has been received still reaches the copy when that is lost.
+// confirmCopy runs before each write. After an interruption, it checks whether other clients may have written to the
+// copy meanwhile. If so, it returns errCopyTouched, which starts a new comparison.
+//
+// confirmCopy makes no request that needs the source to be up, so the changes already received still reach the copy if
+// the source is lost.
 func (m *mirror) confirmCopy(ctx context.Context) error {
 	for m.interrupted {
 		m.interrupted = false
@@ -169,7 +186,8 @@ func (m *mirror) confirmCopy(ctx context.Context) error {
 	return nil
 }
 
-// copyTouched reports whether others may have put or deleted a key under the prefix since the mirror has looked.
+// copyTouched reports whether other clients may have put or deleted a key under the destination's prefix since the
+// mirror last wrote or examined the copy.
 func (m *mirror) copyTouched(ctx context.Context) (bool, error) {
 	d := m.destination
 	err := m.retry(ctx, d, m.pollDestination)

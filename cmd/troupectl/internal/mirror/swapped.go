@@ -1,15 +1,18 @@
 package mirror
 
-// A mirror must not run against the direction in which the operator has last copied. Its source gives that away,
-// because it holds the checkpoint of the opposite mirror. There are two such cases, for a mirror from A to B:
+// This file stops a mirror that runs against the direction in which the operator has last copied. Such a mirror finds
+// the checkpoint of the opposite mirror in its own source. For a mirror from A to B, there are two cases:
 //
-//   - It has no checkpoint in B. Its sides are swapped, and it would replace production's keys by their old copies.
-//   - It has one, but a failback has copied B to A since. A supervisor starts it again, or it has never stopped.
-//     Beside the mirror from B to A, each would take the other's writes for changes of its source.
+//   - The mirror has no checkpoint in B. The operator has swapped the two sides by mistake, and the mirror would
+//     replace the production keys in B with their old copies from A.
+//   - The mirror has a checkpoint in B, but a failback has copied B to A since. A supervisor has restarted the old
+//     mirror, or it has never stopped. If it ran together with the mirror from B to A, each would take the other's
+//     writes for changes in its source.
 //
-// Cluster IDs cannot settle this, since equal flags give equal IDs to separate clusters: in a chain A → B → C, the
-// checkpoint in B may seem to come from C. So each direction has a random number, and its checkpoint lists those of the
-// opposite checkpoints that it has met. Whoever finds its own number in such a list has been superseded.
+// Cluster IDs cannot decide this, because separate clusters with equal flags have equal IDs. With mirrors from A to B
+// and from B to C, the checkpoint in B may seem to come from C. So each direction has a random ID, and its checkpoint
+// lists the IDs of the opposite checkpoints that its mirror has found. A mirror that finds its own ID in such a list
+// has been superseded.
 
 import (
 	"bytes"
@@ -30,37 +33,44 @@ import (
 var errSwapped = errors.New("the sides may be swapped, so the mirror stops\n" +
 	"  --endpoints names the source, and the argument names the destination; if this is a failback:" + overwriteAdvice)
 
-// direction is a part of the checkpoint. It is zero in one of 0.12.
+// direction is the part of the checkpoint that identifies the direction of the mirror. It is zero in a checkpoint of
+// troupectl 0.12.
 type direction struct {
-	// ID lasts until --overwrite accepts a failback or another source.
+	// ID is random. It stays the same until --overwrite accepts a failback or another source.
 	ID         uint32   `json:"id"`
 	Supersedes []uint32 `json:"supersedes,omitempty"`
 }
 
 func newDirectionID() uint32 { return 1 + rand.Uint32N(math.MaxUint32) } //nolint:gosec // it is no secret
 
-// opposite is a checkpoint in the source whose mirror has read the destination's prefix in a cluster with its ID.
+// opposite is the checkpoint of a mirror that appears to copy in the opposite direction. The checkpoint is stored in
+// this mirror's source, and names the cluster ID and the prefix of this mirror's destination as its own source.
 type opposite struct {
 	checkpoint
 	key     []byte
 	savedAt int64
 }
 
-// precedence says which of two opposite mirrors may run.
+// precedence is the decision which of two mirrors with opposite directions may run.
 type precedence int
 
 const (
 	precedenceOwn precedence = iota
 	precedenceOpposite
-	// precedenceFirstStart is the opposite's, unless the destination is empty. That has nothing to lose, and may be a
-	// rebuilt copy that once served a failback.
+	// precedenceFirstStart applies if this mirror has no checkpoint yet. The opposite mirror wins, unless this mirror's
+	// destination is empty. An empty destination has nothing to lose, and may be a rebuilt copy that was once the source
+	// of a failback.
 	precedenceFirstStart
-	// precedenceByRevisions is the opposite's, unless it has followed a third cluster.
+	// precedenceByRevisions applies if only the revisions suggest that the opposite mirror ran later. The opposite mirror
+	// wins, unless its source turns out to have been a third cluster.
 	precedenceByRevisions
 )
 
-// precedenceOver takes the destination's revision. The revisions decide if neither direction lists the other, because a
-// checkpoint is of 0.12, or the other mirror's user may not read this one's.
+// precedenceOver decides whether this mirror or the opposite mirror o may run. revision is the destination's current
+// revision.
+//
+// Normally one direction lists the other as superseded. That is not so if one checkpoint is from troupectl 0.12, or if
+// the other mirror's user may not read this mirror's checkpoint. The revisions in the two checkpoints then decide.
 func (m *memory) precedenceOver(o opposite, revision int64) precedence {
 	switch own := m.saved; {
 	case m.savedAt == 0:
@@ -75,7 +85,8 @@ func (m *memory) precedenceOver(o opposite, revision int64) precedence {
 	return precedenceOwn
 }
 
-// refuseSwappedSides fails if an opposite mirror has precedence. Otherwise the next checkpoint supersedes them all.
+// refuseSwappedSides returns an error if one of the opposite mirrors has precedence, unless --overwrite or --dry-run is
+// set. If it returns nil, the next checkpoint lists all of them as superseded.
 func (m *mirror) refuseSwappedSides(ctx context.Context, opposites []opposite) error {
 	var superseded []uint32
 	for _, o := range opposites {
@@ -99,7 +110,7 @@ func (m *mirror) refuseSwappedSides(ctx context.Context, opposites []opposite) e
 	return nil
 }
 
-// evidenceOfSwap says why an opposite mirror has precedence, or returns "".
+// evidenceOfSwap returns the reason why the opposite mirror o has precedence, or "" if this mirror may run.
 func (m *mirror) evidenceOfSwap(ctx context.Context, o opposite) (string, error) {
 	switch m.precedenceOver(o, m.destination.revision) {
 	case precedenceOwn:
@@ -118,7 +129,7 @@ func (m *mirror) evidenceOfSwap(ctx context.Context, o opposite) (string, error)
 	return "the source has since become a copy of the destination", nil
 }
 
-// destinationLacks reports whether the destination's history is known to lack a put, which may be nil.
+// destinationLacks reports whether the destination's history is known to lack put. It returns false if put is nil.
 func (m *mirror) destinationLacks(ctx context.Context, put *knownPut) (lacks bool, err error) {
 	if put == nil {
 		return false, nil
@@ -134,8 +145,9 @@ func (m *mirror) destinationLacks(ctx context.Context, put *knownPut) (lacks boo
 	return lacks, err
 }
 
-// findOpposites reads the opposite checkpoints, and notes the requests for them that the source's user may make. A
-// limited user may have been granted a single key.
+// findOpposites reads the checkpoints of opposite mirrors from the source. It first tries one range that covers them
+// all, and then narrower reads, because a restricted user may have been granted only a single key. It keeps the allowed
+// requests in m.oppositeReads for later polls.
 func (m *mirror) findOpposites(ctx context.Context) (found []opposite, err error) {
 	unnamed := checkpointPrefix + m.prefix
 	named := &pb.RangeRequest{Key: []byte(unnamed + "#"), RangeEnd: []byte(unnamed + "$")}
@@ -155,7 +167,8 @@ func (m *mirror) findOpposites(ctx context.Context) (found []opposite, err error
 	return found, err
 }
 
-// readOpposites repeats no request that is denied, since each would leave a line in the source's audit log.
+// readOpposites makes the requests in m.oppositeReads, and returns the opposite checkpoints that they find. It removes
+// each denied request from that list, because every repetition would leave a line in the source's audit log.
 func (m *mirror) readOpposites(ctx context.Context) (found []opposite, _ error) {
 	unnamed := checkpointPrefix + m.prefix
 	revision := m.source.revision
@@ -183,7 +196,8 @@ func (m *mirror) readOpposites(ctx context.Context) (found []opposite, _ error) 
 	return found, nil
 }
 
-// pollOpposites stops a running mirror after a failback. It tries the source only once.
+// pollOpposites returns an error if a failback has happened while this mirror was running. It tries the source only
+// once, and does not retry.
 func (m *mirror) pollOpposites(ctx context.Context) error {
 	if m.oppositesReadAt == m.source.revision || !m.guards() {
 		return nil
@@ -196,7 +210,8 @@ func (m *mirror) pollOpposites(ctx context.Context) error {
 	if !answered || len(found) == 0 {
 		return err
 	}
-	// The opposite mirror may have seen a later revision of the destination than this one has.
+	// Refresh the destination's revision first, because the opposite mirror may have seen a later revision of it than this
+	// mirror has.
 	if answered, err := m.try(ctx, m.destination, m.destination.env.CommandTimeout(), m.pollDestination); !answered {
 		m.oppositesReadAt = 0
 		return err

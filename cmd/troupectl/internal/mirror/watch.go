@@ -10,23 +10,26 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// These bound the responses that wait for the destination. The rest stays in the source's history.
+// These constants limit the watch responses that are buffered while the mirror writes to the destination. Further
+// events stay in the source's history until there is space.
 const (
 	waitingResponsesMax = 1024
 	waitingBytesMax     = 8 << 20
 )
 
-// watch is one stream of a side's changes. clientv3's watcher would buffer without bound during an outage of the
-// destination, and resume in silence on a source that has been replaced.
+// watch is one gRPC watch stream on a side's prefix. The mirror does not use clientv3's watcher, which would buffer
+// events without limit during an outage of the destination, and would silently resume on a source that has been
+// replaced.
 type watch struct {
-	// responses is closed when the stream has failed with err. The receiver releases each.
+	// responses is closed when the stream has failed, and err is then the reason. The receiver must call release for each
+	// response.
 	responses chan *pb.WatchResponse
 	err       error
 	space     *semaphore.Weighted
 	asked     chan struct{}
 }
 
-// watchFrom starts a stream, which ends with ctx.
+// watchFrom starts a watch of this side's prefix at revision. The stream ends when ctx ends.
 func (c *cluster) watchFrom(ctx context.Context, revision int64) *watch {
 	w := &watch{
 		responses: make(chan *pb.WatchResponse, waitingResponsesMax),
@@ -64,7 +67,8 @@ func (w *watch) receive(ctx context.Context, c *cluster, revision int64) error {
 	}
 }
 
-// send leaves it to Recv to report a failure.
+// send sends the request that creates the watch, and then a progress request whenever askProgress is called. It ignores
+// errors, because Recv reports them too.
 func (w *watch) send(stream pb.Watch_WatchClient, create *pb.WatchCreateRequest) {
 	next := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}
 	progress := &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}
@@ -78,7 +82,8 @@ func (w *watch) send(stream pb.Watch_WatchClient, create *pb.WatchCreateRequest)
 	}
 }
 
-// askProgress requests a response without events, which moves the position past changes outside the prefix.
+// askProgress requests a progress response, which has no events. That response moves the position past the revisions
+// that changed only keys outside the prefix.
 func (w *watch) askProgress() {
 	select {
 	case w.asked <- struct{}{}:
@@ -86,7 +91,7 @@ func (w *watch) askProgress() {
 	}
 }
 
-// release makes space for further responses.
+// release frees the buffer space of r, so that further responses can be received.
 func (w *watch) release(r *pb.WatchResponse) { w.space.Release(weight(r)) }
 
 func weight(r *pb.WatchResponse) int64 { return int64(min(proto.Size(r), waitingBytesMax)) }
