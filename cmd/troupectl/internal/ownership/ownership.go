@@ -1,8 +1,9 @@
-// Package ownership says which keys belong to a running client, so that nobody else should put an old state back.
+// Package ownership decides which keys belong to a running client, so that nobody else should revert them to an old
+// state.
 //
-// A key with a lease belongs to a client that does not expect anybody else to write it. If the key of a held lock is
-// deleted, the next waiter becomes a second owner. If that of a released lock returns, nobody gets the lock until the
-// former owner's session ends.
+// A key with a lease belongs to a client that does not expect anybody else to write it. Locks are the worst case. If
+// the key of a held lock is deleted, the next waiter becomes a second owner. If the key of a released lock is put back,
+// nobody gets the lock until the former owner's session ends.
 package ownership
 
 import (
@@ -10,27 +11,29 @@ import (
 	"strings"
 )
 
-// IsLock recognizes the key of a lock or an election, which ends in the ID of its lease.
+// IsLock reports whether a key with this lease belongs to a lock or an election. Such a key ends in a slash and its
+// lease's ID in hexadecimal.
 func IsLock(key string, lease int64) bool {
 	return lease != 0 && strings.HasSuffix(key, fmt.Sprintf("/%x", lease))
 }
 
-// Claim is a running client's hold on a key.
+// Claim is the way in which a running client owns a key.
 type Claim int
 
-// A key is free, has a live lease, or is or was that of a lock or an election.
+// Free means that no client owns the key. Leased means that the key has a live lease. Lock means that the key belongs,
+// or once belonged, to a lock or an election.
 const (
 	Free Claim = iota
 	Leased
 	Lock
 )
 
-// Revert describes a key that is to return to an earlier state.
+// Revert describes a key that is to be put back into an earlier state.
 type Revert struct {
 	Key string
-	// Lease is the present lease, or 0.
+	// Lease is the key's current lease, or 0.
 	Lease int64
-	// Existed and OldLease describe the earlier state.
+	// Existed tells whether the key existed in the earlier state, and OldLease is the lease that it had then.
 	Existed  bool
 	OldLease int64
 }
@@ -38,7 +41,7 @@ type Revert struct {
 // Claim returns the claim that the revert would break.
 func (r Revert) Claim() Claim {
 	switch {
-	case r.Existed && r.OldLease == 0: // the present lease is then part of the mistake
+	case r.Existed && r.OldLease == 0: // the key had no lease, so any current lease is part of the mistake to undo
 		return Free
 	case IsLock(r.Key, r.Lease) || IsLock(r.Key, r.OldLease):
 		return Lock
