@@ -1,7 +1,7 @@
-// Package pager reads a range of keys in pages of a few megabytes, all at one revision.
+// Package pager reads a range of keys in pages of a few megabytes, all at the same revision.
 //
-// A reader may stop anywhere. To resume, it starts another Pager at the first one's Revision, with After of the last
-// key that it has handled.
+// A caller may stop at any key. To resume, it creates a new Pager whose Range has the first Pager's Revision, and whose
+// Key is After(k), where k is the last key that the caller has handled.
 package pager
 
 import (
@@ -22,20 +22,25 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-// Pages are large, because etcd counts all remaining keys for each. A request limits only the number of keys, so that
-// follows from the sizes in the page before. If the values grow suddenly, the page is dropped unread.
+// These constants control the size of a page. Pages should be large, because etcd counts all remaining keys for each
+// page.
+//
+// A request can limit only the number of keys, and not the bytes. So the Pager estimates from the previous page how
+// many keys make pageBytesWanted. If the values suddenly get larger and a page exceeds pageBytesMax, the page is
+// dropped unread and requested again with fewer keys.
 const (
 	firstPageKeys   = 16
 	pageKeysMax     = 10_000
 	pageBytesWanted = 2 << 20
 	pageBytesMax    = 8 << 20
-	// pageShrinkage divides the number of keys after a failure.
+	// pageShrinkage is the factor by which the number of keys in a page is reduced after a failure.
 	pageShrinkage = 8
-	// modestPageKeys is the size up to which a timeout is blamed on the member. A larger page is asked for again.
+	// modestPageKeys is the page size up to which a timeout is blamed on the member, and returned as an error. A larger
+	// page that times out is requested again with fewer keys.
 	modestPageKeys = 1000
 )
 
-// Source is a connection with its limits.
+// Source is the connection that a Pager reads from, together with the limits for its requests.
 type Source struct {
 	KV               pb.KVClient
 	ResponseBytesMax int
@@ -57,12 +62,13 @@ func (w waitingKV) Range(ctx context.Context, r *pb.RangeRequest, o ...grpc.Call
 	return w.KVClient.Range(ctx, r, append(o, grpc.WaitForReady(true))...)
 }
 
-// Range says what to read. Key and End have the meaning that they have in a request.
+// Range describes what to read. Key and End mean the same as in a RangeRequest.
 type Range struct {
 	Key, End []byte
-	// Revision 0 means the revision at which the first page is answered.
+	// Revision is the revision at which all pages are read. 0 means the revision at which the first page is served.
 	Revision int64
-	// Unpinned makes Revision 0 mean the latest state for each page, which no compaction can overtake.
+	// Unpinned changes the meaning of Revision 0, so that each page is read at the then current revision. A compaction
+	// cannot make such a read fail.
 	Unpinned bool
 	KeysOnly bool
 	// Serializable reads need no quorum, and may be stale.
@@ -80,7 +86,7 @@ func Prefix(prefix string) Range {
 // After returns the lowest key that sorts after a key.
 func After(key []byte) []byte { return slices.Concat(key, []byte{0}) }
 
-// Pager reads one range in the order of its keys. It keeps no page.
+// Pager reads one range page by page, in the order of its keys. It keeps no page in memory.
 type Pager struct {
 	source Source
 	rest   Range
@@ -105,7 +111,8 @@ func (p *Pager) Revision() int64 { return p.rest.Revision }
 // Total returns the number of keys in the range, once a page has been read.
 func (p *Pager) Total() int64 { return p.total }
 
-// All yields each remaining pair. An error comes last, with a nil pair. Leaving the loop drops the rest of the page.
+// All returns an iterator over the remaining pairs. After an error, it yields that error with a nil pair, and ends. If
+// the caller leaves the loop early, the rest of the current page is lost.
 func (p *Pager) All(ctx context.Context) iter.Seq2[*mvccpb.KeyValue, error] {
 	return func(yield func(*mvccpb.KeyValue, error) bool) {
 		for !p.done {
@@ -123,8 +130,9 @@ func (p *Pager) All(ctx context.Context) iter.Seq2[*mvccpb.KeyValue, error] {
 	}
 }
 
-// Next reads a page, and must not be called once Done. Its errors are clientv3's, such as rpctypes.ErrCompacted. A call
-// after an error asks for fewer keys, since the page may have been too much for a slow link.
+// Next reads the next page. It must not be called once Done is true. It returns clientv3's errors, such as
+// rpctypes.ErrCompacted. After an error, the next call asks for fewer keys, because the page may have been too large
+// for a slow link.
 func (p *Pager) Next(ctx context.Context) (*pb.RangeResponse, error) {
 	for {
 		began := time.Now()
@@ -179,14 +187,18 @@ func (p *Pager) advance(page *pb.RangeResponse, took time.Duration) {
 	p.rest.Key = After(page.Kvs[keys-1].Key)
 }
 
-// slow reports whether a page of twice the size might not arrive in time. The time that even the fastest page takes
-// does not count: if etcd needs 2 s to count the keys for each page, small pages only make that worse.
+// slow reports whether a page of twice the size might exceed the timeout, given that the last page took the time took.
+// It subtracts the time of the fastest page so far, because that part does not depend on the page size. For example, if
+// etcd needs 2 s to count the keys for each page, smaller pages only make the whole read slower.
 func (p *Pager) slow(took time.Duration) bool {
 	return p.source.Timeout != 0 && took-p.fastest > (p.source.Timeout-p.fastest)/4
 }
 
-// sizeRefusals are matched as text, because gRPC's limits and a member's memory have no error values. "Too large" alone
-// would also match a lease's TTL, and the HTTP/2 error of a connection to something that is no member.
+// sizeRefusals are parts of the error texts that mean that a request or a response was too large. The errors are
+// matched as text, because there are no error values for gRPC's limits and for a member's memory limit.
+//
+// The words "too large" alone would match too much. They also appear in the error for a lease's TTL, and in the HTTP/2
+// error from a connection to a server that is not a member.
 var sizeRefusals = []string{
 	"etcdserver: request is too large",
 	"etcdserver: too many operations",
@@ -194,8 +206,8 @@ var sizeRefusals = []string{
 	"larger than max",
 }
 
-// TooLarge reports whether a read or a write has failed for its size, or for that of its response, so that a smaller
-// one could succeed.
+// TooLarge reports whether a read or a write has failed because the request or its response was too large, so that a
+// smaller request could succeed.
 func TooLarge(err error) bool {
 	return err != nil && slices.ContainsFunc(sizeRefusals, func(s string) bool { return strings.Contains(err.Error(), s) })
 }
