@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// After returns the facts that follow if the step succeeds.
+// After returns the World as it will be if the step succeeds.
 func (s Step) After(w World) World {
 	w.Hosts = slices.Clone(w.Hosts)
 	i := slices.IndexFunc(w.Hosts, func(h Host) bool { return h.Address == s.Address })
@@ -19,7 +19,7 @@ func (s Step) After(w World) World {
 		return w
 	}
 	w.Hosts[i] = s.afterOn(w.Hosts[i])
-	if s.Kind == Stop && s.Outage || s.Kind == Swap { // the old cluster has ended
+	if s.Kind == Stop && s.Outage || s.Kind == Swap { // a restore has ended the old cluster
 		w.Cluster = Cluster{Users: w.Cluster.Users}
 		for i := range w.Hosts {
 			w.Hosts[i].Entry = MemberEntry{}
@@ -97,8 +97,9 @@ func (h Host) started(unit Unit) Host {
 	return h
 }
 
-// settled returns the facts that follow if a wait ends well. A cluster that lists nobody is taken to have the members
-// that have data.
+// settled returns the World as it will be once everything that apply waits for has happened: there is a quorum, and the
+// running members are ready. If the member list is empty, settled assumes that the cluster consists of the wanted
+// members that have data, are running, or cannot be reached.
 func (w World) settled() World {
 	w.Hosts = slices.Clone(w.Hosts)
 	unlisted := !w.some(Host.listed)
@@ -120,10 +121,10 @@ func (w World) settled() World {
 	return w
 }
 
-// AnyVersion is the version of the package on assumed hosts.
+// AnyVersion is the package version of the hosts that Assumed returns.
 const AnyVersion = "any"
 
-// Assumed returns the facts of a healthy cluster that is as the directory says.
+// Assumed returns the World of a healthy cluster that matches the cluster directory exactly.
 func (w World) Assumed() World {
 	w.Cluster = Cluster{Quorum: true, Users: true}
 	w.Hosts = slices.Clone(w.Hosts)

@@ -5,8 +5,11 @@ import (
 	"maps"
 )
 
-// needsBootstrap reports whether nothing shows that the cluster has ever run. A host that has the token, but neither
-// data nor the mark, may only lack its volume.
+// needsBootstrap reports whether the cluster must be bootstrapped, which requires that nothing shows that it has ever
+// run.
+//
+// A host that has this cluster's settings but no bootstrap mark counts as such evidence, even if it has no data. Its
+// data volume may merely not be mounted.
 func (p *pass) needsBootstrap() bool {
 	ran := p.Directory.Record.Bootstrapped || p.some(func(h Host) bool {
 		files := p.ownership(h) == ours || p.ownership(h) == retired
@@ -15,7 +18,8 @@ func (p *pass) needsBootstrap() bool {
 	return p.Directory.Unfounded && !p.Cluster.Quorum && (!ran || !p.on(guardBootstrapped))
 }
 
-// bootstrap prepares all hosts, and only then starts any, so that a fault on the last leaves no half of a cluster.
+// bootstrap returns the next steps for creating a new cluster. It prepares all hosts before it starts any member, so
+// that a failure on the last host does not leave half of a cluster running.
 func (p *pass) bootstrap() []Step {
 	if !p.allEquipped() || !p.mayBootstrap() {
 		return nil
@@ -63,8 +67,11 @@ func (p *pass) mayBootstrap() bool {
 	return !used && p.Directory.Backup == ""
 }
 
-// endBootstrap turns users on, and takes `new` out of the settings. Otherwise members that lose their data would start
-// an empty cluster with the same IDs, in which any certificate reads and writes everything.
+// endBootstrap returns the steps that finish a bootstrap. They turn authentication on, change initial-cluster-state
+// from new to existing, and remove the hosts' bootstrap marks.
+//
+// With the state new, members that lose their data would bootstrap an empty cluster with the same IDs. That cluster
+// would have no authentication, so any client certificate could read and write everything.
 func (p *pass) endBootstrap() []Step {
 	if !p.Cluster.Quorum {
 		return nil
@@ -77,8 +84,12 @@ func (p *pass) endBootstrap() []Step {
 		p.each(func(h Host) bool { return p.own(h) && h.MarksBootstrap && !h.Config.New }, Unmark.on))
 }
 
-// bootstrapped reports whether the founding needs nothing more from the cluster. One that a person has founded has no
-// marks, and keeps its users as they are. But a host that does not answer may have a mark.
+// bootstrapped reports whether the bootstrap needs no further change to the cluster itself. That is so once
+// authentication is on.
+//
+// A cluster that an operator has bootstrapped by hand has no bootstrap marks on its hosts. It counts as bootstrapped
+// once it has a quorum, and apply leaves its authentication as it is. But that rule applies only if all hosts are
+// reachable, because an unreachable host may have a mark.
 func (w World) bootstrapped() bool {
 	unmarked := !w.some(func(h Host) bool { return w.marked(h) || h.wanted() && !h.reachable() })
 	return w.Directory.Record.Bootstrapped || w.Cluster.Quorum && (w.Cluster.Users || unmarked)
@@ -86,7 +97,7 @@ func (w World) bootstrapped() bool {
 
 func (w World) marked(h Host) bool { return h.MarksBootstrap && w.ownership(h) != foreign }
 
-// first returns the first group that has steps.
+// first returns the first of the groups of steps that is not empty.
 func first(groups ...[]Step) []Step {
 	for _, steps := range groups {
 		if len(steps) > 0 {
@@ -106,7 +117,7 @@ func (p *pass) installing(h Host) Step {
 	return s
 }
 
-// prepared reports whether a host has all files for a first start.
+// prepared reports whether h already has all settings and files for a first start with the bootstrap settings a.
 func prepared(h Host, a BootstrapSettings, withheld []string) bool {
 	return maps.Equal(h.Config.Settings, h.Want.Settings) && h.Config.lists(a.Members) && h.Config.New == a.New &&
 		(h.Config.Learner || !a.Learner) && len(stale(h, h.Want.Files, withheld)) == 0
@@ -120,7 +131,8 @@ func (p *pass) preparing(h Host, a BootstrapSettings, withheld []string) Step {
 	return s
 }
 
-// clearing stops a revoked member, or moves its data and files out of its successor's way.
+// clearing returns the next step for a host that has a revoked member. It first stops the member. After that, it
+// renames the member's data and files, so that a successor can use the host.
 func (p *pass) clearing(h Host) Step {
 	if h.running() || h.Enabled {
 		return Stop.on(h)

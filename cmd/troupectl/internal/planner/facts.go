@@ -1,7 +1,9 @@
-// Package planner decides what brings a cluster's hosts to the state in init's directory. It does no I/O.
+// Package planner decides which steps bring a cluster's hosts to the state that the cluster directory describes. The
+// cluster directory is the folder that `troupectl init` creates. The package does no I/O.
 //
-// Next looks only at the facts, and never at what was done before. So a run that follows an interrupted one needs no
-// journal. apply reads the facts from the hosts, and init and cert assume them, to print the steps for a person.
+// Next looks only at the current facts in a World, and never at which steps were done before. So a run that follows an
+// interrupted run needs no journal. `troupectl apply` reads the facts from the hosts. `troupectl init` and `troupectl
+// cert` assume the facts instead, in order to print the steps for an operator.
 package planner
 
 import (
@@ -12,7 +14,7 @@ import (
 	"strings"
 )
 
-// The files that the rules name.
+// These are the names of the files in /etc/troupe that the planner's rules refer to.
 const (
 	PeerCertificate = "peer.crt"
 	PeerKey         = "peer.key"
@@ -20,32 +22,36 @@ const (
 	BucketKeys      = "backup-s3"
 )
 
-// World is everything that a decision depends on.
+// World contains all facts that a decision of the planner depends on.
 type World struct {
 	Directory Directory
 	Flags     Flags
 	Cluster   Cluster
-	// Hosts are those of the directory's members, and then those of the cluster's other members.
+	// Hosts lists first the hosts of the members in the cluster directory, and then the hosts of the cluster's other
+	// members.
 	Hosts []Host
 
 	// off has the guards that a test has switched off.
 	off guard
 }
 
-// Directory is what init's directory says about the whole cluster.
+// Directory contains the facts from the cluster directory that concern the whole cluster.
 type Directory struct {
 	Token string
-	// Issued has the serial numbers and the hashes of all certificates that the CAs have signed.
+	// Issued contains the serial numbers and the hashes of all certificates that the cluster directory's CAs have signed.
 	Issued map[string]bool
 	// Revoked are the revoked peer certificates.
 	Revoked []Revoked
-	// Lists are the files of both CAs' revocation lists.
+	// Lists are the revocation lists of the client CA and the peer CA, by file name.
 	Lists map[string]File
-	// Unfounded means that the members' folders are as before the cluster's first start.
+	// Unfounded is true if the members' folders in the cluster directory still have the settings for bootstrapping the
+	// cluster.
 	Unfounded bool
-	// Backup says why the backup's bucket is not known to be empty, or is "".
+	// Backup is a message if the backup's bucket is not empty or cannot be read, which blocks a bootstrap. Otherwise it is
+	// "".
 	Backup string
-	// WrongKeys says that the bucket has refused keys which the members do not have yet, or is "".
+	// WrongKeys is a message if the backup's bucket has rejected the access keys that the members are about to get.
+	// Otherwise it is "".
 	WrongKeys string
 	Record    Record
 	Etcd      Origin
@@ -57,85 +63,91 @@ type Revoked struct {
 	Addresses    []string
 }
 
-// Flags are what the command line asks for.
+// Flags contains what apply's command line asks for.
 type Flags struct {
-	// Package is the version of --package.
+	// Package is the version of the package file in --package.
 	Package string
-	// Restore has the File of --restore, the Start that a plain restore would choose, and an unused Token. Its
-	// EnableUsers means only that the file has authentication off.
+	// Restore describes the restore that --restore asks for. Its File is the snapshot's digest, its Start is the revision
+	// that a plain restore would choose, and its Token is unused so far. Its EnableUsers means only that authentication is
+	// off in the snapshot.
 	Restore Restore
-	// Revision is that of the file.
+	// Revision is the revision of the snapshot in --restore.
 	Revision         int64
 	Again, Overwrite bool
-	// ToEtcd asks for the way back to etcd. Saved means that this run has taken the step SaveSnapshot.
+	// ToEtcd asks for moving the cluster back from troupe to etcd. Saved is true once this run has taken the step
+	// SaveSnapshot.
 	ToEtcd, Saved bool
 }
 
-// Cluster is what the members say, beside each MemberEntry.
+// Cluster contains what the members report about the whole cluster. The member list itself is in each Host's Entry.
 type Cluster struct {
-	// Quorum means that the seats come from a linearizable read. Otherwise they may be outdated, or missing.
+	// Quorum is true if the hosts' member entries come from a linearizable read. Otherwise the entries may be outdated or
+	// missing.
 	Quorum bool
 	// Users means that authentication is on.
 	Users bool
-	// Split describes the members' cluster IDs if they differ.
+	// Split describes the members' cluster IDs if they differ, and is "" otherwise.
 	Split string
-	// Silence says why no member has confirmed a quorum.
+	// Silence is the reason why no member has confirmed a quorum.
 	Silence string
-	// Size is that of the largest database, in bytes.
+	// Size is the size of the largest database of any member, in bytes.
 	Size int64
-	// Version is the cluster version, such as 3.5. Downgraded means that a downgrade is enabled, and that every member's
-	// data has followed it. Both are read only for the way back to etcd.
+	// Version is the cluster version, such as 3.5. Downgraded is true if a downgrade is enabled, and every member has
+	// converted its data to the lower version. Both fields are read only for a move back to etcd.
 	Version    string
 	Downgraded bool
 }
 
-// Host is one address, with what should be there and what is.
+// Host describes one address: what the cluster directory wants there, and what is actually there.
 type Host struct {
 	Address string
-	// Want has no Name if the directory has no member here.
+	// Want is the member that the cluster directory wants on this host. Want.Name is empty if there is none.
 	Want Member
-	// Entry has no PeerURL if the cluster lists no member here.
+	// Entry is this host's entry in the cluster's member list. Entry.PeerURL is empty if there is none.
 	Entry MemberEntry
-	// Responds means that the member answers on its client port, and Ready that /readyz succeeds.
+	// Responds is true if the member responds on its client port. Ready is true if its /readyz succeeds.
 	Responds, Ready bool
-	// Revision is the highest one that the member or its database has shown.
+	// Revision is the highest revision that the running member or its database file has reported.
 	Revision int64
 
 	Access Access
-	// Fault says why the host is not Locked, with the remedy.
+	// Fault is the reason why Access is not Locked, together with the remedy.
 	Fault string
 	Machine
 	Checks Checks
 }
 
-// Member is what the directory says about one member.
+// Member is the cluster directory's description of one member.
 type Member struct {
 	Name, PeerURL string
 	Settings      Settings
 	// Mistakes are the reasons why the member must not get these Settings, each with its remedy.
 	Mistakes []string
-	// Files are those of /etc/troupe, except troupe.yaml.
+	// Files are the files that the member should have in /etc/troupe, except troupe.yaml.
 	Files map[string]File
-	// Folder is the troupe.yaml in its folder.
+	// Folder is the troupe.yaml in the member's folder of the cluster directory.
 	Folder Config
-	// EtcdID is the ID of a member that ran etcd at init, and EtcdSettings are the Settings that init has written for it.
+	// EtcdID and EtcdSettings are set for a member that ran etcd when init created the cluster directory. EtcdID is the
+	// member's ID, and EtcdSettings are the settings that init has written for the member.
 	EtcdID       uint64
 	EtcdSettings Settings
-	// Needs are the files that the Settings name, and that only the administrator can provide.
+	// Needs are the files that Settings refer to, and that only the administrator can provide.
 	Needs []string
 }
 
-// MemberEntry is an entry in the cluster's list of members. One that was added has no Name until it has Started.
+// MemberEntry is an entry in the cluster's member list. A newly added member has no Name until it has started.
 type MemberEntry struct {
 	ID                       uint64
 	Name, PeerURL            string
 	Learner, Started, Leader bool
 }
 
-// Access is how far ssh has got.
+// Access is the result of connecting to a host over ssh and taking apply's lock there.
 type Access uint8
 
-// Only a Locked host has a Machine. A Duplicate is the machine of another address in the same run.
+// Unreachable means that the host could not be read over ssh. Busy means that another run holds the host's lock.
+// Duplicate means that this run has already reached the same machine at another address. Locked means that this run
+// holds the lock. Host.Machine is filled in only for a Locked host.
 const (
 	Unreachable Access = iota
 	Busy
@@ -143,15 +155,16 @@ const (
 	Locked
 )
 
-// Machine is what a host shows over ssh.
+// Machine contains the facts that apply reads from a host over ssh.
 type Machine struct {
-	// Version is that of the installed package, or "".
+	// Version is the version of the installed troupe package, or "" if there is none.
 	Version string
-	// Replaced is the version of the running program, unless that is the installed one and has started with troupe.yaml.
+	// Replaced is normally "". It is the version of the running program if that program is no longer the installed one, or
+	// if it was started without troupe.yaml.
 	Replaced string
 	Unit     Unit
 	Enabled  bool
-	// Refused means that the last exit status was 78, after which systemd does not try again.
+	// Refused is true if the member has last exited with status 78, after which systemd does not restart it.
 	Refused bool
 	// Retrying means that the member has failed, and systemd is about to start it again.
 	Retrying bool
@@ -159,29 +172,35 @@ type Machine struct {
 	Files    map[string]File
 	Data     bool
 	Timeline Timeline
-	// Backup is read only if the backup's directory is new to the host.
+	// Backup is the state of the wanted backup directory. It is read only if the host has no data yet, or its current
+	// settings name another backup directory.
 	Backup BackupDir
 
-	// MarksBootstrap marks a founding, from before the host gets its files until the cluster has users.
+	// MarksBootstrap is true if the host has the mark of an unfinished bootstrap. apply sets the mark before the host gets
+	// its files, and removes it once the cluster has authentication.
 	MarksBootstrap bool
-	// Changing marks settings with which the member has not been ready yet. The mark holds the previous ones.
+	// Changing is true if the host has new settings with which the member has not been ready yet. The mark on the host
+	// contains the previous settings.
 	Changing bool
-	// Restore is the last one that has touched the data. This mark stays.
+	// Restore is the last restore that has touched the member's data. Its mark stays on the host after the restore has
+	// finished.
 	Restore Restore
-	// Staged is the Token of a restore whose data lies ready beside the member's.
+	// Staged is the Token of a restore whose data is ready on the host, next to the member's current data.
 	Staged string
 
-	// Etcd means that etcd has the member's data. Unit, Data and Timeline are then those of etcd.
+	// Etcd is true if the member's data currently belongs to etcd. Unit, Data and Timeline then describe etcd instead of
+	// troupe.
 	Etcd bool
-	// Moving marks a member from before its stop until it is ready with the other program. Halted marks an etcd 3.4 that
-	// is stopped, and that a reboot does not start.
+	// Moving is true during a move between etcd and troupe, from before the member is stopped until it is ready with the
+	// other program. Halted is true for an etcd 3.4 that apply has stopped, and that a reboot does not start.
 	Moving, Halted bool
 }
 
-// Unit is the state of the service.
+// Unit is the state of the member's systemd service.
 type Unit uint8
 
-// A unit that waits for its next attempt is Stopped. An Active one has been ready.
+// A service that waits for systemd's next attempt to start it counts as Stopped. A service is Active once it has been
+// ready.
 const (
 	Stopped Unit = iota
 	Starting
@@ -191,25 +210,28 @@ const (
 // BackupDir is the state of the continuous backup's directory.
 type BackupDir uint8
 
-// A member whose backup is not in a directory has an empty one.
+// These are the states of a backup directory. If a member's backup is not in a directory, its state is BackupEmpty.
 const (
 	BackupEmpty BackupDir = iota
 	BackupUsed
 	BackupMissing
 )
 
-// File is the content of a file.
+// File describes the content of a file in /etc/troupe.
 type File struct {
 	Digest string
-	// Issuer is set for a revocation list.
+	// Issuer is set only if the file is a revocation list.
 	Issuer string
-	// Serials are sorted. They are the entries of a revocation list, or the certificates in a file.
+	// Serials are sorted serial numbers. For a revocation list they are its entries, and otherwise they belong to the
+	// certificates in the file.
 	Serials []string
-	// Hashes identify the certificates in a file. Two copies of the directory give their renewals the same serial number.
+	// Hashes identify the certificates in the file. Serial numbers are not enough for that, because two copies of the
+	// cluster directory give their renewed certificates the same serial number.
 	Hashes []string
 }
 
-// same compares revocation lists by their entries, because each signature has other bytes.
+// same reports whether two files have the same content. Revocation lists are compared by their issuer and entries,
+// because signing the same list again gives different bytes.
 func (f File) same(other File) bool {
 	if f.Issuer != "" {
 		return f.Issuer == other.Issuer && slices.Equal(f.Serials, other.Serials)
@@ -217,22 +239,22 @@ func (f File) same(other File) bool {
 	return f.Digest == other.Digest
 }
 
-// Config is a troupe.yaml. It has no Settings if it is missing, or the package's own.
+// Config is a parsed troupe.yaml. Settings is nil if the file is missing, or is the default file from the package.
 type Config struct {
 	Settings Settings
 	BootstrapSettings
-	// Broken says why the file cannot be parsed.
+	// Broken is the reason why the file cannot be parsed, or "".
 	Broken string
 }
 
 func (c Config) exists() bool { return c.Settings != nil || c.Broken != "" }
 
-// BootstrapSettings is the part of troupe.yaml that counts only at a start without data, and so changes without a
-// restart.
+// BootstrapSettings are the settings in troupe.yaml that matter only when a member starts without data. They can
+// therefore be changed without a restart.
 type BootstrapSettings struct {
-	// Members is initial-cluster.
+	// Members is the value of initial-cluster.
 	Members string
-	// New is initial-cluster-state: new, and Learner is learner-role: auto.
+	// New is true for "initial-cluster-state: new", and Learner is true for "learner-role: auto".
 	New, Learner bool
 }
 
@@ -242,10 +264,11 @@ func (a BootstrapSettings) lists(members string) bool {
 	return slices.Equal(sorted(a.Members), sorted(members))
 }
 
-// Settings has the values of troupe.yaml as JSON, except for those of BootstrapSettings.
+// Settings maps the keys of troupe.yaml to their values in JSON. It leaves out the settings that BootstrapSettings
+// holds.
 type Settings map[string]string
 
-// Digest identifies the settings, whatever the file's comments and order.
+// Digest returns a hash of the settings, which does not depend on the file's comments or the order of its keys.
 func (s Settings) Digest() string {
 	var text []byte
 	for _, key := range slices.Sorted(maps.Keys(s)) {
@@ -262,7 +285,7 @@ func (s Settings) changes(other Settings) []string {
 	return slices.DeleteFunc(slices.Compact(keys), func(key string) bool { return s[key] == other[key] })
 }
 
-// Name returns what messages call the host's member.
+// Name returns the name by which messages refer to the host's member.
 func (h Host) Name() string {
 	switch {
 	case h.wanted():
@@ -280,7 +303,8 @@ func (h Host) reachable() bool { return h.Access == Locked }
 func (h Host) running() bool   { return h.Unit != Stopped }
 func (h Host) stopped() bool   { return h.reachable() && h.Unit == Stopped }
 
-// ready distrusts an answer from before a stop.
+// ready reports whether the member is ready. If ssh shows that the service is not active, it ignores h.Ready, which may
+// have been read before the member stopped.
 func (h Host) ready() bool { return h.Ready && (!h.reachable() || h.Unit == Active) }
 
 func (w World) where(test func(Host) bool) (hosts []Host) {
@@ -303,7 +327,7 @@ func (w World) count(test func(Host) bool) (n int) {
 
 func (w World) some(test func(Host) bool) bool { return slices.ContainsFunc(w.Hosts, test) }
 
-// members returns the directory's initial-cluster.
+// members returns the initial-cluster that lists all members of the cluster directory.
 func (w World) members() string {
 	var entries []string
 	for _, h := range w.where(Host.wanted) {

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// guard names a rule that only forbids. The property test switches each off, and demands a failure.
+// guard identifies a safety rule, which never produces a step but only forbids steps. The property test switches off
+// each guard in turn, and requires that something then goes wrong. That shows that each guard is needed.
 type guard uint32
 
 const (
@@ -47,38 +48,42 @@ const (
 
 func (w World) on(g guard) bool { return w.off&g == 0 }
 
-// level is how much the facts allow. A problem lowers it only as far as needed, so that an edit on m1 does not keep a
-// revocation from m2.
+// level is the class of steps that the facts allow. Each problem lowers the level only as far as necessary. For
+// example, an edited troupe.yaml on m1 must not keep apply from delivering a revocation to m2.
 type level uint8
 
 const (
-	// allowNothing is for a second administrator.
+	// allowNothing forbids all steps. It applies while another administrator's run holds the lock on a host.
 	allowNothing level = iota
-	// allowCertificates delivers certificates and revocation lists.
+	// allowCertificates allows only the delivery of certificates and revocation lists.
 	allowCertificates
-	// allowRepairs also starts members, and removes revoked ones. It needs the directory to be the cluster's newest.
+	// allowRepairs also allows starting members and removing revoked members. It requires that this copy of the cluster
+	// directory is the newest.
 	allowRepairs
-	// allowAll is everything. It needs the directory to describe all hosts.
+	// allowAll allows all steps. It requires that the cluster directory describes all hosts correctly.
 	allowAll
 )
 
-// fixedKeys say where a member is. A member that starts with others has lost its data or its peers.
+// fixedKeys are the settings that locate a member's data and addresses, and that apply never changes. A member that
+// started with other values would no longer find its data, or be found by its peers.
 var fixedKeys = []string{
 	"data-dir", "wal-dir", "initial-advertise-peer-urls", "listen-peer-urls", "advertise-client-urls",
 }
 
 const olderCopy = "If this is an older copy of the directory, use the newest; if that is lost, add --adopt"
 
-// Edit is a troupe.yaml that somebody else has written.
+// Edit describes a troupe.yaml with settings that did not come from the cluster directory.
 type Edit struct {
 	Name string
-	// InFolder means that the file is the one in the member's folder, and not on its host.
+	// InFolder is true if the edited file is in the member's folder of the cluster directory, and false if it is on the
+	// member's host.
 	InFolder bool
-	// Settings has the file's values where they differ from the directory's. A key that it lacks is null.
+	// Settings contains the edited file's values where they differ from the wanted settings. A key that the file lacks has
+	// the value null.
 	Settings Settings
 }
 
-// refuse notes a problem, and lowers the level to the most that it allows.
+// refuse records a problem, and lowers the pass's level to allowed if it is higher.
 func (p *pass) refuse(allowed level, problem string) {
 	p.level = min(p.level, allowed)
 	if !slices.Contains(p.Problems, problem) {
@@ -86,13 +91,14 @@ func (p *pass) refuse(allowed level, problem string) {
 	}
 }
 
-// note is refuse for a problem that keeps no other step from running.
+// note records a problem without lowering the level, so that all other steps can still run.
 func (p *pass) note(problem string) { p.refuse(allowAll, problem) }
 
-// wait notes the first thing that may still happen by itself.
+// wait records an event that may still happen without any step. Only the first such event is kept.
 func (p *pass) wait(event string) { p.Waiting = cmp.Or(p.Waiting, event) }
 
-// survey applies the guards that concern more than one step.
+// survey checks the guards that concern more than one kind of step. It records their problems, and lowers the level
+// accordingly.
 func (p *pass) survey() {
 	p.checkLocks()
 	p.checkWayBack()
@@ -130,7 +136,9 @@ func (p *pass) survey() {
 	}
 }
 
-// checkLocks keeps two administrators apart, also if each reaches only some of the hosts.
+// checkLocks keeps two administrators from changing the cluster at the same time. If another run holds the lock on any
+// host, nothing is allowed. Each administrator may reach only some of the hosts, so a run must also hold the locks of a
+// majority to do more than deliver certificates.
 func (p *pass) checkLocks() {
 	for _, h := range p.Hosts {
 		switch {
@@ -164,12 +172,14 @@ func (p *pass) checkHost(h Host) {
 		p.checkFiles(h)
 		p.checkSettings(h)
 		p.checkForced(h)
-	case retired: // its files are moved aside
+	case retired: // apply will rename this host's files, so they need no check
 	}
 	p.checkQuota(h)
 }
 
-// refuseForeign does not send away the data of a member that only has another token, as after a restore by hand.
+// refuseForeign records the problem that h has the files of another cluster or member. The usual advice is to move
+// those files away. If the host has the wanted member's name and key and only its token differs, as after a restore by
+// hand, the advice is to correct the token instead.
 func (p *pass) refuseForeign(h Host) {
 	name := cmp.Or(h.Config.Settings["name"], "default")
 	token := cmp.Or(h.Config.Settings["initial-cluster-token"], "etcd-cluster")
@@ -203,7 +213,8 @@ func (p *pass) checkFiles(h Host) {
 
 func (p *pass) checkSettings(h Host) {
 	has := h.Config.Settings
-	// BootstrapSettings has the values that apply handles.
+	// The values of these keys that apply supports are parsed into BootstrapSettings. So a value that remains in Settings
+	// is one that apply cannot manage.
 	for _, key := range []string{"initial-cluster-state", "learner-role"} {
 		if has[key] != "" && p.on(guardUnmanaged) {
 			p.refuse(allowCertificates,
@@ -225,8 +236,9 @@ func (p *pass) checkSettings(h Host) {
 	}
 }
 
-// checkForced starts nobody while a stopped member has force-new-cluster. Its own start would remove the others, and
-// theirs may bring back the cluster that it has replaced.
+// checkForced forbids all starts while a stopped member has force-new-cluster in its settings. Starting that member
+// would remove all other members. Starting the other members could bring back the old cluster that the forced member
+// has replaced.
 func (p *pass) checkForced(h Host) {
 	if h.stopped() && h.Config.Settings.word("force-new-cluster") == "true" && !p.restoring {
 		p.refuse(allowCertificates,
@@ -235,8 +247,9 @@ func (p *pass) checkForced(h Host) {
 	}
 }
 
-// checkQuota refuses a quota at or below the size of the data, if the quota is lowered or the member is new. The first
-// member that starts with that quota would stop the writes of all, and be ready nevertheless.
+// checkQuota refuses a quota that is not larger than the largest database, if the quota of h is being lowered or h is a
+// new member. The first member that started with such a quota would stop the writes of the whole cluster. It would
+// still be ready, so apply would not notice.
 func (p *pass) checkQuota(h Host) {
 	next := quota(h.Want.Settings)
 	lowered := h.Config.Settings != nil && next < quota(h.Config.Settings)
@@ -253,14 +266,18 @@ func (p *pass) checkQuota(h Host) {
 func quota(s Settings) int64 {
 	const quotaBytesDefault = 2 << 30
 	limit, valid := s.Quota()
-	if !valid || limit < 0 { // what is no number is among the member's Mistakes
+	if !valid || limit < 0 { // an invalid value is already reported in Member.Mistakes
 		return math.MaxInt64
 	}
 	return cmp.Or(limit, quotaBytesDefault)
 }
 
-// checkFolder finds an edit in a member's folder. An earlier release has recorded nothing, so there the host's file
-// counts, and the folder's is replaced with a copy kept.
+// checkFolder refuses changes if somebody has edited troupe.yaml in the member's folder of the cluster directory.
+//
+// A cluster directory from an earlier release has no record of what was written to the folder, so an edit cannot be
+// recognized there. In that case, only the file on the host is checked, and the folder's file is later replaced, with a
+// copy kept. The exception is a reachable host that does not have the member's files yet. Any difference in its folder
+// counts as an edit.
 func (p *pass) checkFolder(h Host) {
 	place := FolderPlace(h.Want.Name)
 	recorded := len(p.Directory.Record.Known[place]) > 0
@@ -289,7 +306,9 @@ func (p *pass) refuseEdit(h Host, c Config, inFolder bool) {
 		strings.Join(slices.Sorted(maps.Keys(edit.Settings)), ", ")))
 }
 
-// equipped reports whether the host is fit for a member's first start, and there are a program and keys.
+// equipped reports whether everything is there for a first start of the member on h: its private keys, the files that
+// its settings need, a troupe package, and a host that passes its checks. It records a problem if a file or the package
+// is missing.
 func (p *pass) equipped(h Host) bool {
 	for _, key := range []string{PeerKey, ServerKey} {
 		if h.Want.Files[key].Digest == "" && (h.Files[key].Digest == "" || p.ownership(h) == retired) {
@@ -312,18 +331,19 @@ func (p *pass) equipped(h Host) bool {
 	return h.fit()
 }
 
-// allEquipped reports whether every member's host answers, and is equipped.
+// allEquipped reports whether the host of every wanted member is reachable and equipped for a first start.
 func (p *pass) allEquipped() bool {
 	return p.count(func(h Host) bool { return h.wanted() && (!h.reachable() || !p.equipped(h)) }) == 0
 }
 
-// othersKeepQuorum reports whether the ready voters are a majority without this one.
+// othersKeepQuorum reports whether the ready voters other than h are a majority of all voters.
 func (p *pass) othersKeepQuorum(h Host) bool {
 	ready := p.count(func(o Host) bool { return o.votes() && o.ready() && o.Address != h.Address })
 	return ready >= majority(p.count(Host.votes))
 }
 
-// othersReady reports whether all other voters are ready, and otherwise says what has to wait.
+// othersReady reports whether all voters other than h are ready. If one is not, it records the problem that held, the
+// description of a step, has to wait for that voter.
 func (p *pass) othersReady(h Host, held string) bool {
 	for _, o := range p.Hosts {
 		if o.votes() && !o.ready() && o.Address != h.Address {

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Checks are the results of the checks of a member's host. Each text says what is wrong and names the remedy, and is
-// empty if the check has passed. A failed check holds back only the steps that it concerns:
+// Checks are the results of checking a member's host. Each text describes the problem and its remedy, and is empty if
+// the check has passed. A failed check holds back only the steps that it concerns:
 //
 //	check     holds back
 //	Unit      every start on the host, and all restarts
@@ -15,28 +15,31 @@ import (
 //	Backup    a bootstrap, and the restarts that move the backup
 //	Etcd      the move from etcd, and the way back
 //
-// All restarts wait for one host, because a rolling change that cannot finish would leave the members different.
+// A failure on one host holds back the restarts of all members, because a rolling change that cannot finish would leave
+// the members with different settings or versions.
 type Checks struct {
-	// Unit is about the command of the service, which must be the package's program with troupe.yaml.
+	// Unit is set if the systemd service would run anything other than the package's program with troupe.yaml.
 	Unit string
-	// Ports names a port of the settings on which another program listens.
+	// Ports is set if another program listens on a port that the member's settings use.
 	Ports string
-	// Settings has the complaint of `troupe check`.
+	// Settings is the error from running `troupe check` on the wanted settings.
 	Settings string
-	// Backup is the result of TestBackup. BackupPending means that the backup is in a directory, and that this run has
-	// not taken that step yet.
+	// Backup is the failure of the step TestBackup on this host. BackupPending is true if the backup is in a directory,
+	// and this run has not taken that step yet.
 	Backup        string
 	BackupPending bool
-	// Etcd says how etcd's installation differs from the one that init has read.
+	// Etcd describes how etcd's installation differs from the installation that init has read.
 	Etcd string
-	// UnusedDropIns are the drop-ins for former backup directories that none of the directory's settings uses.
+	// UnusedDropIns are the systemd drop-ins that apply wrote for former backup directories, and that no wanted setting
+	// uses any more.
 	UnusedDropIns []string
 }
 
-// fit reports whether a member can start on the host with the directory's settings.
+// fit reports whether a member can start on the host with the wanted settings.
 func (h Host) fit() bool { return h.Checks.Unit == "" && h.Checks.Ports == "" }
 
-// reportChecks notes the failed checks of a host. The rows find out for themselves which steps those hold back.
+// reportChecks records the failed checks of a host as problems. Only faulty settings lower the level. For the other
+// checks, each of Next's tasks decides for itself whether they hold back its steps.
 func (p *pass) reportChecks(h Host) {
 	for _, fault := range []string{h.Checks.Unit, h.Checks.Ports, p.backupFault(h)} {
 		if fault != "" {
@@ -63,7 +66,8 @@ func (w World) backupFails() bool {
 	return w.Directory.WrongKeys != "" || w.some(func(h Host) bool { return w.backupFault(h) != "" })
 }
 
-// testingBackup returns the step that tests the backup's directory, if one of these hosts still needs that.
+// testingBackup returns the step that tests the backup's directory, if a host for which isNew is true still needs that
+// test. It returns no step if a check of the backup has already failed.
 func (p *pass) testingBackup(isNew func(Host) bool) []Step {
 	if p.backupFails() || !p.some(func(h Host) bool { return isNew(h) && h.Checks.BackupPending }) {
 		return nil
@@ -71,11 +75,15 @@ func (p *pass) testingBackup(isNew func(Host) bool) []Step {
 	return []Step{{Kind: TestBackup}}
 }
 
-// testMovedBackup comes before the restarts that give the members another backup-url.
+// testMovedBackup returns the step that tests the new backup directory. It comes before the restarts that give the
+// members another backup-url.
 func (p *pass) testMovedBackup() []Step { return p.testingBackup(p.movesBackup) }
 
-// mayChange reports whether the checks let a member that has run get another program or other settings. A member whose
-// restart was interrupted after it had got the new settings may always finish.
+// mayChange reports whether the hosts' checks allow giving the existing member on h another program or other settings.
+//
+// Normally a failed check on any host that needs a change forbids that. The exception is a member whose restart was
+// interrupted after it got the new settings. That member may finish its restart, if its own host passes the checks and
+// its backup-url does not change again.
 func (p *pass) mayChange(h Host) bool {
 	unfit := p.some(func(o Host) bool { return p.own(o) && o.Data && p.outdated(o) && !o.fit() })
 	badMove := p.some(p.movesBackup) && p.backupFails()
@@ -83,9 +91,12 @@ func (p *pass) mayChange(h Host) bool {
 	return !unfit && !badMove || resumes
 }
 
-// removeDropIns frees the members from the mount of a former backup, whose loss would stop them all. A member that runs
-// keeps the drop-in until it is ready with its new settings, because a failed restart brings the old ones back. A
-// stopped member loses it first, because the mount may be what keeps that member from starting.
+// removeDropIns returns the steps that remove the unused systemd drop-ins. Such a drop-in ties the service to the mount
+// of a former backup directory, so losing that mount would stop all members.
+//
+// A running member keeps its drop-in until it is ready with the new settings, because a failed restart brings the old
+// settings back. For a stopped member the drop-in is removed first, because the missing mount may be what keeps the
+// member from starting.
 func (p *pass) removeDropIns() []Step {
 	return p.each(func(h Host) bool {
 		unneeded := h.ready() && !p.outdated(h) || h.stopped() && p.mayChange(h)
