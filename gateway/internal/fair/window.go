@@ -5,28 +5,35 @@ import (
 	"time"
 )
 
-// applyBacklog is how much work should lie between commit and response. It is also the smallest window.
+// applyBacklog is the target amount of work, measured as processing time, for the writes that are committed but still
+// await their response. It is also the smallest size of the window.
 const applyBacklog = 2 * time.Millisecond
 
-// window sizes the gate for writes.
+// window computes how much write work the gate for writes lets into raft at a time.
 //
-// A write first waits for its commit, which takes disks and links, and then to be applied and answered, which takes
-// this member's processors. Writes share the first wait, but in the second each delays all behind it. A fixed capacity
-// is therefore too small for a slow link, or too large for costly transactions.
+// A write passes two stages. First it waits for its commit, which depends on disks and the network. Then it is applied
+// and gets its response, which uses this member's CPUs. Writes wait for their commits in parallel, but in the second
+// stage each write delays all writes behind it. A fixed limit would therefore be too small for a slow network, or too
+// large for expensive transactions.
 //
-// The aim is to keep applyBacklog of work in the second stage. A stage that takes a tenth of each write's time holds a
-// tenth of the writes in flight. So the window is applyBacklog times a write's whole delay, divided by its delay after
-// the commit. If writes take 50 ms and 5 of them follow the commit, the window is 20 ms of work. If all 50 follow the
-// commit, it is 2 ms.
+// The window aims to keep applyBacklog of work in the second stage. If that stage takes a tenth of each write's time,
+// it holds a tenth of the writes in flight. So the size of the window is
 //
-// The whole delay is twice the mean age of the writes in flight, which are half done on average. That needs no
-// response, so the window also opens when a disk suddenly slows down, or a failed leader has lost the writes in it.
+// applyBacklog * (total latency of a write) / (latency after the commit)
+//
+// For example, if writes take 50 ms, of which 5 ms follow the commit, the window is 20 ms of work. If all 50 ms follow
+// the commit, the window is 2 ms.
+//
+// The total latency is estimated as twice the mean age of the writes in flight, because on average they are half done.
+// This estimate needs no completed write. So the window also grows when a disk suddenly slows down, or when a failed
+// leader has lost the writes in flight.
 type window struct {
 	// applyDelay is the recent time from commit to response.
 	applyDelay estimate
 
 	mu sync.Mutex
-	// entered is the sum of the times at which the writes in flight have entered. An overflow cancels out in size.
+	// writes is the number of writes in flight, and entered is the sum of the times at which they entered the gate. The
+	// sum may overflow, because the overflow cancels out in the subtraction in size.
 	writes, entered time.Duration
 }
 
@@ -46,8 +53,9 @@ func (w *window) leave(entered time.Duration) {
 	w.writes, w.entered = w.writes-1, w.entered-entered
 }
 
-// size returns the weight that may be in flight. The delay after the commit counts as at least applyBacklog, or an idle
-// store would let in a burst of any size.
+// size returns the total weight of the writes that may be in flight at the given time. The latency after the commit
+// counts as at least applyBacklog. Otherwise an idle store, whose latency is near zero, would let in a burst of any
+// size.
 func (w *window) size(at time.Duration) int64 {
 	w.mu.Lock()
 	delay := 2 * (w.writes*at - w.entered) / max(w.writes, 1)
