@@ -29,14 +29,14 @@ func (g *Guard) Record(r audit.Record) {
 	}
 }
 
-// audit completes a record with the caller's address and the error that the caller gets.
+// audit adds the caller's address and the error that the caller gets to r, and writes r to the audit log.
 func (g *Guard) audit(ctx context.Context, r audit.Record, err error) {
 	if g.cfg.Audit == nil {
 		return
 	}
 	r.Remote = telemetry.RemoteOf(ctx)
 	if r.User == "" && r.Kind != audit.Login {
-		r.User, _ = g.certificateUser(ctx) // known also while authentication is disabled
+		r.User, _ = g.certificateUser(ctx) // a certificate names a user even while authentication is disabled
 	}
 	r.Unprivileged = g.needsNoPermission(r, err)
 	if err != nil {
@@ -45,8 +45,9 @@ func (g *Guard) audit(ctx context.Context, r audit.Record, err error) {
 	g.Record(r)
 }
 
-// needsNoPermission reports whether a client without permissions could have caused a record. Such a user can still log
-// in, and grant and revoke leases without keys.
+// needsNoPermission reports whether a client without any permission could have caused the audit record r. Anybody can
+// cause a denial or a failed login. A user without permissions can also log in, and can grant and revoke leases and run
+// transactions that involve no key.
 func (g *Guard) needsNoPermission(r audit.Record, err error) bool {
 	if r.Kind == audit.Denial || r.Kind == audit.Login && err != nil {
 		return true
@@ -65,7 +66,7 @@ func (g *Guard) auditDenial(ctx context.Context, who proto.Identity, operation s
 	}
 }
 
-// auditEntry records the outcome of a permitted proposal.
+// auditEntry writes the outcome of a proposal to the audit log, after the proposal has passed the permission check.
 func (g *Guard) auditEntry(ctx context.Context, who proto.Identity, r *pb.InternalRaftRequest,
 	result *proto.Result, err error) {
 	if g.cfg.Audit == nil {
@@ -96,7 +97,8 @@ func isEmptyTarget(t audit.Target) bool {
 	return cmp.Or(t.Op, t.User, t.Role) == "" && len(t.Key)+len(t.RangeEnd) == 0 && t.Lease == 0 && t.Member == 0
 }
 
-// entryTargets lists what a request names, without values and passwords.
+// entryTargets returns the keys, leases, members, users and roles that a request refers to, for the audit log. It
+// leaves out values and passwords.
 func entryTargets(r *pb.InternalRaftRequest) []audit.Target {
 	var t audit.Target
 	switch {
@@ -134,7 +136,7 @@ func deleteTarget(r *pb.DeleteRangeRequest) audit.Target {
 	return audit.Target{Op: "delete", Key: r.Key, RangeEnd: r.RangeEnd}
 }
 
-// txnTargets appends everything that a transaction names, in both branches.
+// txnTargets appends the keys of a transaction's comparisons, and of the operations in both of its branches.
 func txnTargets(targets []audit.Target, r *pb.TxnRequest) []audit.Target {
 	for _, c := range r.GetCompare() {
 		targets = append(targets, audit.Target{Op: "compare", Key: c.Key, RangeEnd: c.RangeEnd})
@@ -164,8 +166,8 @@ const (
 	fieldTxnResponses = 3
 )
 
-// executedWrites appends the writes of the branches that ran. It skims the encoded TxnResponse, which may be too large
-// to decode a second time.
+// executedWrites appends the puts and deletions of the branches of r that were executed. To find those branches, it
+// scans the encoded TxnResponse in response, which may be too large to decode a second time.
 func executedWrites(targets []audit.Target, r *pb.TxnRequest, response io.Reader) []audit.Target {
 	const bufferBytes = 64
 	in, ops := bufio.NewReaderSize(response, bufferBytes), r.Failure
@@ -190,7 +192,8 @@ func executedWrites(targets []audit.Target, r *pb.TxnRequest, response io.Reader
 	}
 }
 
-// nextField reads a tag and the varint behind it, which is a value or a length. The field is 0 at the end.
+// nextField reads a protobuf tag and the varint after it, which is the field's value or its length. It returns field 0
+// at the end of the input.
 func nextField(in io.ByteReader) (field protowire.Number, value int64) {
 	tag, _ := binary.ReadUvarint(in)
 	n, err := binary.ReadUvarint(in)

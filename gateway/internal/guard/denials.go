@@ -14,15 +14,15 @@ import (
 	"troupe/proto"
 )
 
-// deniedError is ErrPermissionDenied with its reason. The client gets only etcd's text: the reason may name the keys
-// of somebody else's lease.
+// deniedError is ErrPermissionDenied together with the permissions that the caller lacked. The client gets only etcd's
+// error text, because the missing permissions may reveal the keys of another user's lease.
 type deniedError struct{ needs authactor.Needs }
 
 func (deniedError) Error() string { return authactor.ErrPermissionDenied.Error() }
 
 func (deniedError) Unwrap() error { return authactor.ErrPermissionDenied }
 
-// decide applies the rule, and explains a denial.
+// decide applies the rule. If permission is denied, the error is a *deniedError that lists the missing permissions.
 func (permitted rule) decide(p *authactor.Policy, who proto.Identity) error {
 	err := permitted(p, who)
 	if errors.Is(err, authactor.ErrPermissionDenied) {
@@ -31,11 +31,12 @@ func (permitted rule) decide(p *authactor.Policy, who proto.Identity) error {
 	return err
 }
 
-// noteDenial keeps a denial that only an administrator can end. It leaves out these, which would replace such a one:
-//
-//   - An expired token, because the client logs in again.
-//   - A page, because its response has the reason, and a browser sends credentials only when it is asked.
-//   - A probe, such as those of troupectl.
+// noteDenial records a client's denial for /debug/clients, if only an administrator can fix its cause. Only the last
+// denial of each client is kept. So the following denials are ignored, because they would overwrite a useful record:
+//   - An expired token. The client simply logs in again.
+//   - A request for a debug page. The HTTP response already has the reason, and a browser sends its credentials only
+//     after a first request was denied.
+//   - A call marked with proto.ProbeMetadata, with which clients such as troupectl test their permissions.
 func (g *Guard) noteDenial(ctx context.Context, who proto.Identity, operation string, err error) {
 	isPage := strings.Contains(operation, "/")
 	if isPage || len(metadata.ValueFromIncomingContext(ctx, proto.ProbeMetadata)) > 0 {
@@ -56,8 +57,8 @@ func (g *Guard) noteDenial(ctx context.Context, who proto.Identity, operation st
 	g.denials.Note(d)
 }
 
-// Denials returns each client's last denial, and the present policy. There are none while authentication is off,
-// because anybody may then read the pages.
+// Denials returns each client's last denial, and the current policy. It returns nil for both while authentication is
+// disabled, because anybody may then read the debug pages.
 func (l *Pages) Denials() ([]usage.Denial, *authactor.Policy) {
 	p := l.policy()
 	if p == nil {

@@ -1,6 +1,7 @@
-// Package guard is the only way from a client's request to raft, the store, watches and leases. It checks permission
-// and writes the audit log, and passes what it permits to package intake. Handlers get a Guard and never the actors'
-// clients.
+// Package guard is the only path from a client's request to raft, the store, watches and leases. It checks permissions,
+// writes the audit log, and passes permitted requests on to package intake. RPC handlers are given a Guard instead of
+// the clients of those actors, so a handler cannot skip the checks.
 //
-// It is not an interceptor, because Lock and Election call other handlers directly.
+// The Guard is not a gRPC interceptor, because the Lock and Election services call other handlers directly, and such
+// calls would bypass an interceptor.
 package guard

@@ -15,13 +15,14 @@ import (
 )
 
 const (
-	// basicLoginLifetime is how long a correct HTTP Basic password is remembered, basicLoginsMax for how many users.
+	// basicLoginLifetime is how long a correct HTTP Basic password is cached. basicLoginsMax limits the cached users.
 	basicLoginLifetime = 5 * time.Minute
 	basicLoginsMax     = 64
 )
 
-// Pages is the guard of the debug pages. A browser sends its HTTP Basic credentials with every poll, so a correct
-// password is remembered as a keyed digest. Roles are checked every time.
+// Pages checks access to the debug pages. A browser sends its HTTP Basic credentials each time that a page polls. So
+// Pages caches an HMAC of each correct password, instead of verifying the password again. The user's roles are checked
+// for every request.
 type Pages struct {
 	*Guard
 	key []byte
@@ -32,7 +33,7 @@ type Pages struct {
 
 type basicLogin struct {
 	digest []byte
-	// policy was published before the password was checked.
+	// policy is the policy that was in force before the password was checked.
 	policy *authactor.Policy
 	at     time.Time
 }
@@ -70,13 +71,14 @@ func (l *Pages) RequireRootLogin(ctx context.Context, route, name, password stri
 	return err
 }
 
-// RecordMaintenance audits a request that has passed RequireRootLogin with that login, or RequireRoot.
+// RecordMaintenance writes a permitted maintenance request to the audit log. login is the user name with which the
+// request has passed RequireRootLogin, or "" if the request has passed RequireRoot.
 func (l *Pages) RecordMaintenance(ctx context.Context, operation, login string) {
 	record := audit.Record{Kind: audit.Maintenance, Operation: operation}
 	if login == "" {
 		who, _ := l.check(ctx, local, rootOnly)
 		record.User = who.User
-	} else if l.policy() != nil { // otherwise nobody has checked it
+	} else if l.policy() != nil { // while authentication is disabled, login has not been verified
 		record.User = login
 	}
 	l.audit(ctx, record, nil)

@@ -13,8 +13,9 @@ import (
 	"troupe/storeactor"
 )
 
-// read runs a read if it is permitted. If the policy changes meanwhile it is checked again, so that nobody sees what
-// was written after their permission ended. kind may count keys, so it too waits for the permission.
+// read calls run if permit returns nil. If the policy changes during the read, permit is called again. Otherwise a user
+// could see data that was written after the user's permission was revoked. kind is a function because classifying a
+// read may count keys, which must not happen before the permission check.
 func (g *Guard) read(ctx context.Context, kind func() intake.ReadKind, permit func() error,
 	run func() (*proto.Result, error)) (*proto.Result, error) {
 	before := g.policy()
@@ -47,13 +48,13 @@ func (g *Guard) Range(ctx context.Context, r *pb.RangeRequest) (*proto.Result, e
 		func() (*proto.Result, error) { return g.cfg.Store.Range(ctx, r) })
 }
 
-// RangeChunk reads the next piece of a range.
+// RangeChunk reads the next chunk of a range.
 func (g *Guard) RangeChunk(ctx context.Context, r *pb.RangeRequest, from []byte, limit int64) (
 	storeactor.RangeChunk, error) {
 	var chunk storeactor.RangeChunk
 	permit := func() error { return g.permitRange(ctx, r) }
 	kind := chunkRead
-	if r.SortTarget != pb.RangeRequest_KEY { // a piece may walk the whole range
+	if r.SortTarget != pb.RangeRequest_KEY { // with this sort order, one chunk may scan the whole range
 		kind = func() intake.ReadKind { return g.cfg.Intake.KindOfRange(r) }
 	}
 	_, err := g.read(ctx, kind, permit, func() (_ *proto.Result, err error) {
@@ -66,7 +67,7 @@ func (g *Guard) RangeChunk(ctx context.Context, r *pb.RangeRequest, from []byte,
 	return chunk, nil
 }
 
-// CountFrom counts the rest of a range, at the revision of a chunk that was read before.
+// CountFrom counts the keys of the range r from the key from onwards, at the revision of a chunk that was read earlier.
 func (g *Guard) CountFrom(ctx context.Context, r *pb.RangeRequest, from []byte) (int64, error) {
 	if err := g.permitRange(ctx, r); err != nil {
 		return 0, err
@@ -88,8 +89,9 @@ func (g *Guard) ReadTxn(ctx context.Context, r *pb.TxnRequest) (*proto.Result, e
 	}, func() (*proto.Result, error) { return g.cfg.Store.Txn(ctx, r) })
 }
 
-// ReadLease runs a read of a lease's keys in its turn. Their number decides at which gate it waits, which the metrics
-// show, so that needs permission too.
+// ReadLease calls run, which reads a lease's keys, once a gate of package fair admits the read. The number of keys
+// determines the gate, and the metrics show which gate was used. So the permission is checked before the keys are
+// counted.
 func (g *Guard) ReadLease(ctx context.Context, id proto.LeaseID, run func() (*proto.Result, error)) (
 	*proto.Result, error) {
 	err := g.require(ctx, clusterWide, "LeaseTimeToLive", func(p *authactor.Policy, who proto.Identity) error {
@@ -109,7 +111,7 @@ func (g *Guard) State(ctx context.Context, operation string) (upstream.State, er
 	return g.cfg.Store.State(), nil
 }
 
-// HashKV hashes the history for root.
+// HashKV hashes the key history up to a revision. The caller needs the root role.
 func (g *Guard) HashKV(ctx context.Context, revision proto.Revision) (upstream.HashKV, error) {
 	if err := g.require(ctx, local, "HashKV", rootOnly, audit.Target{}); err != nil {
 		return upstream.HashKV{}, err
@@ -117,7 +119,8 @@ func (g *Guard) HashKV(ctx context.Context, revision proto.Revision) (upstream.H
 	return g.cfg.Store.HashKV(ctx, revision)
 }
 
-// Housekeeping gives root access to the whole database, and audits that.
+// Housekeeping returns the store's maintenance interface, which gives access to the whole database. The caller needs
+// the root role, and the access is written to the audit log.
 func (g *Guard) Housekeeping(ctx context.Context, operation string) (upstream.Housekeeping, error) {
 	return g.housekeeping(ctx, operation, rootOnly)
 }
@@ -132,8 +135,8 @@ func (g *Guard) housekeeping(ctx context.Context, operation string, permitted ru
 	return g.cfg.Store, nil
 }
 
-// ReadAuth answers a question about users and roles from the published policy. It needs no entry, so anonymous calls
-// of AuthStatus do not grow the WAL.
+// ReadAuth serves a read-only request about users and roles from this member's current policy. It proposes no raft
+// entry, so anonymous calls of AuthStatus cannot grow the WAL.
 func (g *Guard) ReadAuth(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
 	return g.read(ctx, exemptRead, func() error {
 		_, err := g.permitEntry(ctx, r)
@@ -145,10 +148,11 @@ func (g *Guard) ReadAuth(ctx context.Context, r *pb.InternalRaftRequest) (*proto
 	})
 }
 
-// ValuesReturned is that of the Intake, for a write that is permitted. The number shows in the metrics of memory.
+// ValuesReturned calls Intake.ValuesReturned if the write is permitted. The permission is checked first because the
+// result determines a memory reservation, whose size shows in the metrics.
 func (g *Guard) ValuesReturned(ctx context.Context, r *pb.InternalRaftRequest) (int64, error) {
 	if !intake.MayReturnValues(r) {
-		return 0, nil // most writes are checked only once
+		return 0, nil // spares most writes a second permission check
 	}
 	if _, err := g.permitEntry(ctx, r); err != nil {
 		return 0, redirectIfUnchecked(ctx, err)

@@ -11,12 +11,13 @@ import (
 	"troupe/proto"
 )
 
-// admitted is the user of a call that goes on after its check. A client has no way to renew the token of an open call,
-// so that may expire. The call ends if the user loses its permission, or the password for which it got the token.
+// admitted is the user of a long-running call, such as a watch, as of the call's permission check. A client cannot
+// renew the token of an open call, so the call continues when its token expires. The call ends if the user loses the
+// permission, or if the call was admitted by a token and the user's password changes.
 type admitted struct {
 	user    string
 	byToken bool
-	// password is the hash at the time of the check.
+	// password is the user's password hash at the time of the check.
 	password []byte
 }
 
@@ -25,12 +26,13 @@ func admit(ctx context.Context, p *authactor.Policy, who proto.Identity) *admitt
 	return &admitted{who.User, byToken, p.User(who.User).GetPassword()}
 }
 
-// passwordChanged is false for nil, which stands for a call that began while authentication was off.
+// passwordChanged reports whether the call was admitted by a token and the user's password has changed since. a is nil
+// for a call that began while authentication was disabled, and the result is then false.
 func (a *admitted) passwordChanged(p *authactor.Policy) bool {
 	return a != nil && a.byToken && !bytes.Equal(a.password, p.User(a.user).GetPassword())
 }
 
-// runningIdentity names the user of an open call. It may be anonymous.
+// runningIdentity returns the identity of a long-running call under the policy p. The identity may be anonymous.
 func (g *Guard) runningIdentity(ctx context.Context, p *authactor.Policy, a *admitted) proto.Identity {
 	if a != nil {
 		return proto.Identity{User: a.user, AuthRevision: p.Revision()}
@@ -44,19 +46,21 @@ func (g *Guard) runningIdentity(ctx context.Context, p *authactor.Policy, a *adm
 // keptUser is the context key of an *atomic.Pointer[admitted].
 type keptUser struct{}
 
-// KeepUser returns the context for a call that waits between its steps. Once one step has accepted the call's token,
-// the later ones act as that user, with its present permissions. Otherwise a standby that has waited for an hour in
-// Campaign would fail when its turn comes. Call it before ctx is shared.
+// KeepUser returns the context for a call that has several steps and waits between them, such as Campaign. Once one
+// step has accepted the call's token, later steps run as the same user, with that user's current permissions, even if
+// the token has expired. Otherwise a candidate that has waited in Campaign for an hour would fail when its turn comes.
+// KeepUser may modify ctx, so call it before ctx is shared.
 func KeepUser(ctx context.Context) context.Context {
 	user := new(atomic.Pointer[admitted])
-	if c, ok := ctx.(*telemetry.Call); ok { // a context around it would hide it from CallOf
+	if c, ok := ctx.(*telemetry.Call); ok { // CallOf would not find the Call inside a wrapping context
 		c.Context = context.WithValue(c.Context, keptUser{}, user)
 		return c
 	}
 	return context.WithValue(ctx, keptUser{}, user)
 }
 
-// tokenIdentity names the owner of a token, or the user that KeepUser has kept.
+// tokenIdentity returns the user that a token belongs to. Under a context from KeepUser, it returns the user that an
+// earlier step has identified, unless that user's password has changed.
 func (g *Guard) tokenIdentity(ctx context.Context, p *authactor.Policy, token string) (proto.Identity, error) {
 	kept, keeps := ctx.Value(keptUser{}).(*atomic.Pointer[admitted])
 	if keeps {
@@ -71,7 +75,8 @@ func (g *Guard) tokenIdentity(ctx context.Context, p *authactor.Policy, token st
 	return who, err
 }
 
-// Download is Housekeeping for a snapshot. The caller must ask permitted before it sends each piece.
+// Download is Housekeeping for sending a snapshot to a client. The caller must call permitted before it sends each
+// chunk, and stop on an error.
 func (g *Guard) Download(ctx context.Context) (_ upstream.Housekeeping, permitted func() error, _ error) {
 	const operation = "Snapshot"
 	var caller *admitted

@@ -12,10 +12,11 @@ import (
 	"troupe/gateway/internal/upstream"
 )
 
-// Withdraw proposes the transaction that takes the key of a failed Lock or Campaign out of its queue.
+// Withdraw proposes the transaction that removes the key of a failed Lock or Campaign call from the lock's queue.
 //
-// permitted says that the call was allowed to write the key. If its token or permission has ended since, the member
-// then withdraws as root, because the key would block every waiter behind it.
+// permitted must be true only if the call was allowed to write the key. If the caller's token has since expired, or its
+// permission was revoked, Withdraw then proposes the transaction as root. Otherwise the key would block every waiter
+// behind it.
 func (g *Guard) Withdraw(ctx context.Context, txn *pb.TxnRequest, key []byte, permitted bool) (*pb.TxnResponse, error) {
 	result, err := g.Propose(ctx, &pb.InternalRaftRequest{Txn: txn})
 	for attempt := 0; permitted && rpcerr.IsDenial(err) && attempt < authAttemptsMax; attempt++ {
