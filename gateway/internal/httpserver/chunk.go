@@ -6,13 +6,14 @@ import (
 	"net/http"
 )
 
-// Chunks writes chunks of an HTTP/1.1 response piece by piece.
+// Chunks writes a chunk of an HTTP/1.1 chunked response in several writes.
 //
-// net/http makes a chunk of each write, so a large chunk would have to be in memory as a whole, for as long as its
-// client takes to read it. Between two flushes net/http writes nothing, and a chunk can go to the connection directly.
+// net/http turns each Write into a chunk of its own. To send one large chunk, a handler would have to keep all of it in
+// memory until the client has read it. Chunks therefore flushes the response and then writes the chunk directly to the
+// connection. That is safe because net/http writes nothing more until the handler uses the response again.
 type Chunks struct{ response *pacedWriter }
 
-// ChunksOf returns nil if the request's protocol has no chunks.
+// ChunksOf returns the Chunks for a response, or nil if the request's protocol has no chunked encoding.
 func ChunksOf(w http.ResponseWriter, r *http.Request) *Chunks {
 	paced, ok := w.(*pacedWriter)
 	if !ok || paced.http2 || !r.ProtoAtLeast(1, 1) {
@@ -21,8 +22,9 @@ func ChunksOf(w http.ResponseWriter, r *http.Request) *Chunks {
 	return &Chunks{paced}
 }
 
-// Begin starts a chunk of a length above 0. The response must have no Content-Length, so that net/http announces
-// chunks. The caller writes exactly so many bytes, and closes the chunk before it uses the response again.
+// Begin starts a chunk of length bytes, which must be more than 0. The response must have no Content-Length, so that
+// net/http uses chunked encoding. The caller must write exactly length bytes, and close the chunk before it uses the
+// response again.
 func (c *Chunks) Begin(length int) (io.WriteCloser, error) {
 	c.response.Flush()
 	to := chunk{c.response}
@@ -32,11 +34,11 @@ func (c *Chunks) Begin(length int) (io.WriteCloser, error) {
 
 type chunk struct{ response *pacedWriter }
 
-// Write gives each piece a deadline of its own, so that a slow client can read a chunk of any size.
+// Write sets a new deadline for each write, so that a slow client can read a chunk of any size.
 func (c chunk) Write(p []byte) (int, error) {
 	n, err := c.response.writeTo(c.response.conn, p)
 	if err != nil {
-		_ = c.response.conn.Close() // net/http does not learn of the failure, and would go on after half a chunk
+		_ = c.response.conn.Close() // net/http does not see the error, and would continue after half a chunk
 	}
 	return n, err
 }

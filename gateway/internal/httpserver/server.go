@@ -18,19 +18,21 @@ import (
 )
 
 const (
-	// httpHeaderTimeout bounds an HTTP/1.1 header that arrives slowly. There is no idle timeout: closing a pooled
-	// connection fails the request that is just being sent on it, and the port evicts idle ones when it must.
+	// httpHeaderTimeout limits the time to receive an HTTP/1.1 request header. There is deliberately no idle timeout:
+	// closing a connection in a client's pool fails any request that the client is just sending on it. Instead, the
+	// conn.Port evicts idle connections when it has to.
 	httpHeaderTimeout = conn.SetupTimeout
 	// httpHeaderBytesMax bounds the header of an HTTP/1.1 request; health probes and scrapers send a few hundred bytes.
 	httpHeaderBytesMax = 64 << 10
-	// http2WindowBytes bounds the unread request bodies of a connection. One stream cannot take all of it.
+	// http2WindowBytes limits the unread request bodies of an HTTP/2 connection. It is larger than the window of a stream,
+	// so that one stream cannot use all of it.
 	http2WindowBytes = demux.WindowBytes * 3 / 2
 )
 
-// Factory is what the servers of all ports share.
+// Factory creates the HTTP servers of all ports, and holds the settings that they share.
 type Factory struct {
 	Admission *admission.Gateway
-	// Lifetime ends all requests.
+	// Lifetime is the parent context of all requests.
 	Lifetime context.Context
 	Pace     Pace
 	// StreamsMax is the gRPC server's limit on the streams of a connection.
@@ -42,12 +44,12 @@ type Factory struct {
 func (f *Factory) New(handler http.Handler) *http.Server {
 	var protocols http.Protocols
 	protocols.SetHTTP1(true)
-	protocols.SetUnencryptedHTTP2(true) // the port has terminated TLS, and passes on no other HTTP/2
+	protocols.SetUnencryptedHTTP2(true) // the port has already terminated TLS, and passes on no other HTTP/2
 	return &http.Server{
 		Handler:     f.wrap(handler),
 		BaseContext: func(net.Listener) context.Context { return f.Lifetime },
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			// For conn.Of. There is no AuthInfo, because a JSON call must not take its user from a certificate.
+			// conn.Of needs the peer. AuthInfo is left out, because a JSON call must not get its user from a certificate.
 			return peer.NewContext(ctx, &peer.Peer{Addr: c.RemoteAddr(), LocalAddr: c.LocalAddr()})
 		},
 		Protocols: &protocols,
@@ -61,8 +63,9 @@ func (f *Factory) New(handler http.Handler) *http.Server {
 	}
 }
 
-// wrap wraps every HTTP handler. It counts the request so that Stop can wait for it, protects the connection from
-// eviction, sets Request.TLS and puts deadlines on the response. A drain does not wait for pages: probes ask again.
+// wrap adds what every HTTP handler needs. It counts the request so that Stop can wait for it, protects the connection
+// from eviction, sets Request.TLS, and puts write deadlines on the response. Unlike Stop, a drain does not wait for
+// probes and debug pages, because probes retry.
 func (f *Factory) wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		f.Admission.Pages.Enter()
@@ -72,7 +75,7 @@ func (f *Factory) wrap(next http.Handler) http.Handler {
 			defer c.EndRequest()
 			c.Uploading.Store(r.ProtoMajor == 1 && r.ContentLength != 0)
 			if state := c.TLS(); state != nil {
-				r = r.WithContext(r.Context()) // a copy
+				r = r.WithContext(r.Context()) // copies r, which a handler must not modify
 				r.TLS = state
 			}
 			if c.Kind() != nil { // a client's connection, not a peer's
@@ -80,7 +83,7 @@ func (f *Factory) wrap(next http.Handler) http.Handler {
 				defer paced.finish()
 				w = paced
 			}
-			if running > 1 { // the connection's cost covers one request
+			if running > 1 { // the memory charged for the connection covers only one request
 				session := f.Admission.Session(r.Context())
 				if session.Charge(&f.Admission.Limits.HTTP2) != nil {
 					http.Error(w, "etcdserver: too many requests", http.StatusTooManyRequests)
@@ -98,7 +101,7 @@ func (f *Factory) wrap(next http.Handler) http.Handler {
 	})
 }
 
-// refuseGRPC answers a gRPC call on a port that serves only HTTP. It also sends GOAWAY, so that the client connects
+// refuseGRPC rejects a gRPC call on a port that serves only HTTP. It also sends GOAWAY, so that the client connects
 // again, perhaps to another address.
 func refuseGRPC(w http.ResponseWriter) {
 	h := w.Header()
@@ -108,8 +111,9 @@ func refuseGRPC(w http.ResponseWriter) {
 	h.Set("Grpc-Message", "this port serves HTTP only; gRPC needs its own connection to --listen-client-urls")
 }
 
-// endRequest runs in the connection's goroutine when net/http keeps a connection after a response. It closes one whose
-// HTTP/1.1 request was not read to its end, which would otherwise keep its slot.
+// endRequest is the server's ConnState hook. It acts when net/http keeps a connection open after a response, and runs
+// in that connection's goroutine. If the HTTP/1.1 request was not read to its end, endRequest closes the connection,
+// which could not carry another request but would still count against the connection limit.
 func endRequest(accepted net.Conn, state http.ConnState) {
 	c := conn.At(accepted.RemoteAddr())
 	if c == nil || state != http.StateIdle {
@@ -121,8 +125,8 @@ func endRequest(accepted net.Conn, state http.ConnState) {
 	}
 }
 
-// lineWriter sends what net/http says about single connections to the debug level: clients that speak nonsense must
-// not fill the log.
+// lineWriter logs net/http's messages about individual connections at the debug level, so that clients that send
+// garbage cannot fill the log.
 type lineWriter struct{ to zerolog.Logger }
 
 // Write implements io.Writer.
