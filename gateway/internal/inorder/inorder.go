@@ -1,7 +1,8 @@
-// Package inorder overlaps the slow calls of one stream, and sends their results in the order of the calls.
+// Package inorder runs the slow calls of one stream concurrently, and sends their results in the order of the calls.
 //
-// A lease renewal can take a round trip between members. One at a time, a stream could renew only a few leases a
-// second on a slow network. Calls that are fast run on the stream's own goroutine, which costs less.
+// For example, a lease renewal can take a round trip to the leader. If a keepalive stream handled one renewal at a
+// time, it could renew only a few leases a second on a slow network. While calls are fast, they run one by one on the
+// stream's own goroutine, which is cheaper.
 package inorder
 
 import (
@@ -12,21 +13,22 @@ import (
 )
 
 const (
-	// slowCall is the duration of a call after which the next ones overlap.
+	// slowCall is the threshold for a slow call. After a call that takes this long, the next calls run concurrently.
 	slowCall = 2 * time.Millisecond
-	// streamCallsMax bounds the overlapping calls of one stream: 6,800 a second at a round trip of 600 ms.
+	// streamCallsMax limits the concurrent calls of one stream. It allows 6,800 calls a second at a round trip of 600 ms.
 	streamCallsMax = 4096
-	// callsMax bounds those of all streams. Each has a goroutine until its result is sent. Beyond either bound, a stream
-	// waits for its own oldest call, or runs one call at a time.
+	// callsMax limits the concurrent calls of all streams together. Each such call has a goroutine until its result is
+	// sent. At this limit or at streamCallsMax, a stream waits for its own oldest call. If it has none, it runs the new
+	// call on its own goroutine.
 	callsMax = 4 * streamCallsMax
-	// yieldingCalls is the number of overlapping calls from which a stream yields the processor before it starts another.
-	// Calls are also slow when they queue for the CPU. A flood would then fill callsMax with goroutines, whose stacks
-	// take over 100 MiB, and complete no sooner. Yielding lets such calls finish first. It does not delay a stream whose
-	// calls wait for the network, because those calls are not runnable.
+	// yieldingCalls is the number of concurrent calls, over all streams, from which a stream yields the CPU before it
+	// starts another. Calls also appear slow when they only wait for the CPU. A flood of calls would then create callsMax
+	// goroutines, whose stacks take over 100 MiB, and would finish no sooner. Yielding lets the runnable calls finish
+	// first. It does not delay a stream whose calls wait for the network, because those calls are not runnable.
 	yieldingCalls = 256
 )
 
-// Budget counts the overlapping calls of a server. The zero value is ready for use.
+// Budget counts the concurrent calls of all streams of a server. The zero value is ready for use.
 type Budget struct{ used atomic.Int64 }
 
 func (b *Budget) take() bool {
@@ -37,12 +39,13 @@ func (b *Budget) take() bool {
 	return true
 }
 
-// Calls are those of one stream. Only one goroutine may use its methods.
+// Calls runs the calls of one stream. Only one goroutine may use its methods.
 type Calls[R any] struct {
 	budget *Budget
 	send   func(R, time.Duration) error
 	fail   func(error)
-	// unsent has a channel for each overlapping call, oldest first, which is closed when the call is over.
+	// unsent has a channel for each concurrent call, oldest first. The channel is closed once the call's result has been
+	// sent or dropped.
 	unsent []chan struct{}
 	slow   atomic.Bool
 
@@ -50,14 +53,19 @@ type Calls[R any] struct {
 	err error
 }
 
-// New returns the calls of a stream. send is told how long the result has waited for earlier ones. It is never called
-// concurrently, nor after an error. fail is told the first error of an overlapping call, and must make the stream's
-// other calls return.
+// New returns the Calls for a stream.
+//
+// send gets each result, and the time for which the result has waited for earlier results. send is never called
+// concurrently, and never after an error.
+//
+// fail is called with the stream's first error, if a concurrent call or its send has caused that error. fail must make
+// the stream's other calls return.
 func New[R any](budget *Budget, send func(R, time.Duration) error, fail func(error)) *Calls[R] {
 	return &Calls[R]{budget: budget, send: send, fail: fail}
 }
 
-// Do runs a call and sends its result, possibly after it has returned. An error ends the stream.
+// Do runs call and sends its result. Both may happen after Do has returned. If Do returns an error, the stream must
+// end.
 func (c *Calls[R]) Do(call func() (R, error)) error {
 	if len(c.unsent) > 0 && c.budget.used.Load() >= yieldingCalls {
 		runtime.Gosched()
@@ -116,7 +124,7 @@ func (c *Calls[R]) timed(call func() (R, error)) (R, error) {
 	return result, err
 }
 
-// finish sends a result whose turn it is, and returns the stream's first error.
+// finish sends a result after all earlier results have been sent. It returns the stream's first error.
 func (c *Calls[R]) finish(result R, err error, held time.Duration) error {
 	if first := c.failure(); first != nil {
 		return first
