@@ -10,10 +10,12 @@ import (
 	"troupe/gateway/internal/rpcerr"
 )
 
-// kubernetesCompactionKey is what kube-apiserver writes before each of its compactions, in a transaction of one put.
+// kubernetesCompactionKey is the key that kube-apiserver writes before each of its compactions, in a transaction with
+// one put.
 const kubernetesCompactionKey = "compact_rev_key"
 
-// checkMemory refuses a write that would add to a full memory, unless a compaction depends on it.
+// checkMemory rejects a write that would grow the member's data while memory is full, unless a compaction depends on
+// that write.
 func (in *Intake) checkMemory(r *pb.InternalRaftRequest) error {
 	if in.cfg.Admission.FitsGrowth() || in.precedesCompaction(r) {
 		return nil
@@ -21,10 +23,11 @@ func (in *Intake) checkMemory(r *pb.InternalRaftRequest) error {
 	return in.cfg.Admission.AdmitGrowth()
 }
 
-// precedesCompaction recognizes kube-apiserver's write, and any put while the current revision is compacted.
-//
-// A compaction keeps the keys that were deleted at its own revision. If revision 7 has deleted all keys, only a
-// compaction at 8 frees them, and only a put can lead there.
+// precedesCompaction reports whether a write may be needed before a compaction can free memory. There are two cases:
+//   - kube-apiserver's write to kubernetesCompactionKey.
+//   - Any put while the store is compacted at its current revision. A compaction keeps the keys that were deleted at
+//     the compaction's own revision. So if revision 7 has deleted all keys, only a compaction at 8 frees them, and only
+//     a put can create revision 8.
 func (in *Intake) precedesCompaction(r *pb.InternalRaftRequest) bool {
 	if ops := r.Txn.GetSuccess(); len(ops) == 1 && string(ops[0].GetRequestPut().GetKey()) == kubernetesCompactionKey {
 		return true
@@ -33,11 +36,13 @@ func (in *Intake) precedesCompaction(r *pb.InternalRaftRequest) bool {
 	return state.Compacted == state.Revision && r.LeaseGrant == nil
 }
 
-// unreservedApplyBytes is what any write may take, so that a full member can still be emptied.
+// unreservedApplyBytes is how much memory a write may need for its apply without a reservation. This allowance lets
+// clients delete keys from a member whose memory is full.
 const unreservedApplyBytes = 2 << 20
 
-// reserveApply waits for the memory that a write takes when it is applied. Once it is committed, every member must
-// apply it, also after a restart. It returns the bytes that it has reserved.
+// reserveApply reserves the memory that applying a write will need, waits for it if necessary, and returns the reserved
+// bytes. This must happen before the proposal, because every member has to apply a committed write, also after a
+// restart.
 func (in *Intake) reserveApply(ctx context.Context, r *pb.InternalRaftRequest, size int, from *admission.Reserver) (
 	int, error) {
 	changed, err := in.cfg.Store.ApplyBytes(ctx, r)
@@ -45,14 +50,16 @@ func (in *Intake) reserveApply(ctx context.Context, r *pb.InternalRaftRequest, s
 		return 0, err
 	}
 	loaded, err := in.cfg.Store.LoadedBytes(ctx, r)
-	// An update that gets the stored value if it fails, as Kubernetes' do, has already been charged twice its own size.
+	// A request has already been charged twice its own size. That covers an update like those of Kubernetes, which returns
+	// the stored value if its comparison fails.
 	if loaded <= 2*int64(size) {
 		loaded = 0
 	}
 	if err != nil || changed <= unreservedApplyBytes && loaded == 0 {
 		return 0, err
 	}
-	// The values are only a guess, since another branch may run. They make a write wait, but never too large.
+	// loaded is only an estimate, because another branch of the transaction may run. So it can make the write wait, but
+	// never causes the write to be rejected as too large.
 	bytes := in.cfg.Admission.WithGuess(0, loaded)
 	if changed > unreservedApplyBytes {
 		bytes = max(bytes, int(changed))
@@ -64,11 +71,13 @@ func (in *Intake) reserveApply(ctx context.Context, r *pb.InternalRaftRequest, s
 	return bytes, err
 }
 
-// checkAgain follows a wait, in which others may have used up a quota or filled a range. It does not wait for
-// others, because the write holds a slot at the gates.
+// checkAgain repeats the checks of quotas and memory after a write has waited. Meanwhile other writes may have used up
+// a quota, or added keys to a range that this write deletes. checkAgain does not wait for other calls to release
+// memory, because the write holds a slot at the gates.
 //
-// The bytes count as allocated from here on. Otherwise a measurement during the apply would count them again, and the
-// next calls would be refused. One before the commit finds too much capacity instead, until the next.
+// From here on, the reserved bytes count as already allocated. Otherwise a measurement of the process's memory during
+// the apply would count them twice, and the next calls would be rejected. The price is that a measurement before the
+// commit overestimates the free memory, until the next measurement.
 func (in *Intake) checkAgain(ctx context.Context, r *pb.InternalRaftRequest, from *admission.Reserver,
 	reserved int) error {
 	if err := in.checkQuotas(r); err != nil {

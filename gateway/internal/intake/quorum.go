@@ -6,8 +6,9 @@ import (
 	"troupe/gateway/serving"
 )
 
-// redirectOrHold sends a write to another member before it is proposed, if this one has lost its quorum. The writes
-// of clients that would not repeat them are proposed, and wait for the request timeout as in etcd.
+// redirectOrHold runs before a write is proposed. It may wait for a stalled disk or for a quorum. If this member has
+// lost its quorum, and the client retries at another member, it returns ErrTryElsewhere. For a client that would not
+// retry, it returns nil, so the write is proposed and waits for the request timeout, as in etcd.
 func (in *Intake) redirectOrHold(ctx context.Context) error {
 	state := in.cfg.State
 	state.AwaitDisk(ctx)
@@ -17,7 +18,8 @@ func (in *Intake) redirectOrHold(ctx context.Context) error {
 	return nil
 }
 
-// Redirects reports whether a call is sent elsewhere, and its client will repeat it there.
+// Redirects reports whether a call that this member cannot serve should fail early, and its client is known to retry it
+// at another member.
 func (in *Intake) Redirects(ctx context.Context) bool {
 	return serving.Follows(ctx) && in.cfg.State.Redirects(ctx)
 }

@@ -11,7 +11,8 @@ import (
 	"troupe/storeactor"
 )
 
-// checkQuotas refuses a write that does not fit. The quotas of prefixes come first: what they refuse raises no alarm.
+// checkQuotas rejects a write that exceeds a prefix quota, the backend quota or the available memory. Prefix quotas are
+// checked first, so that a write that they reject does not raise the NOSPACE alarm.
 func (in *Intake) checkQuotas(r *pb.InternalRaftRequest) error {
 	if err := in.cfg.Store.CheckPrefixQuotas(r); err != nil {
 		return err
@@ -23,8 +24,9 @@ func (in *Intake) checkQuotas(r *pb.InternalRaftRequest) error {
 	return in.checkMemory(r)
 }
 
-// CheckQuota refuses a write that would grow the database beyond the quota, and raises the NOSPACE alarm, which refuses
-// such writes on every member. Cost 0 always fits, so that space can be freed.
+// CheckQuota rejects a write that would grow the database beyond the backend quota. It then also raises the NOSPACE
+// alarm, which makes every member reject such writes. A write with a cost of 0 always passes, so that clients can free
+// space.
 func (in *Intake) CheckQuota(cost int) error {
 	if cost == 0 || in.cfg.QuotaBytes < 0 {
 		return nil
@@ -36,8 +38,8 @@ func (in *Intake) CheckQuota(cost int) error {
 	return rpcerr.ErrNoSpace
 }
 
-// raiseAlarm raises this member's alarm unless it is raised already. It waits, so that a client that was refused sees
-// the alarm.
+// raiseAlarm raises this member's NOSPACE alarm, unless it is raised already. It waits for the proposal, so that the
+// client whose write was rejected can then see the alarm.
 func (in *Intake) raiseAlarm() {
 	for _, a := range in.cfg.Store.State().Alarms {
 		if a.MemberID == uint64(in.cfg.Member) && a.Alarm == pb.AlarmType_NOSPACE {
@@ -51,7 +53,7 @@ func newAlarm(cfg *Config) *nospace.Alarm {
 	return &nospace.Alarm{Member: cfg.Member, QuotaBytes: cfg.QuotaBytes, Log: cfg.Log, Note: cfg.Store.NoteQuotaRaise,
 		Propose: func(r *pb.InternalRaftRequest, done func(error)) {
 			began := time.Now()
-			_, err := cfg.Raft.Propose(context.Background(), r) // a client that gives up does not take the alarm back
+			_, err := cfg.Raft.Propose(context.Background(), r) // the alarm must be raised even if the client gives up
 			cfg.RequestTimes.Proposed(r, time.Since(began), err)
 			done(err)
 		}}

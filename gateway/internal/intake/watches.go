@@ -1,13 +1,15 @@
 package intake
 
-// spareWatches is how many watches a stream may create while memory is full. They cost less than the stream is charged
-// itself, and keep locks and modest clients working.
+// spareWatches is how many watches a stream may still create while memory is full, so that locks and clients with few
+// watches keep working. So many watches take less memory than the stream itself has already been charged.
 const spareWatches = 8
 
-// StreamWatches counts the spare watches that one stream has used. It is for one goroutine.
+// StreamWatches counts the watches that one stream has created while memory was full. It is not safe for concurrent
+// use.
 type StreamWatches struct{ spared int }
 
-// AdmitWatch comes before a permitted watch is created. It fails with admission.ErrMemoryFull.
+// AdmitWatch checks that there is memory for one more watch, after the watch has passed its permission check. It fails
+// with admission.ErrMemoryFull.
 func (in *Intake) AdmitWatch(stream *StreamWatches) error {
 	in.cfg.Admission.AwaitCollection()
 	if in.cfg.Admission.FitsWatch() {

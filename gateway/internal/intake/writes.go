@@ -27,12 +27,12 @@ func (in *Intake) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*prot
 	}
 	result, err := in.proposeInTurn(ctx, telemetry.CallOf(ctx), r)
 	if errors.Is(err, raftactor.ErrDiskStalled) && in.Redirects(ctx) {
-		return nil, rpcerr.ErrTryElsewhere // nothing was proposed, and clientv3 repeats a write after no other error
+		return nil, rpcerr.ErrTryElsewhere // nothing was proposed; clientv3 retries a write only on this error
 	}
 	return result, in.redirectIfFull(err)
 }
 
-// hasRange reports whether a transaction may look at more keys than it names.
+// hasRange reports whether a transaction compares, reads or deletes a range of keys.
 func hasRange(t *pb.TxnRequest) bool {
 	for _, c := range t.GetCompare() {
 		if len(c.GetRangeEnd()) > 0 {
@@ -50,7 +50,8 @@ func hasRange(t *pb.TxnRequest) bool {
 	return false
 }
 
-// operations counts those of a transaction's longer branch. Any other write is one.
+// operations returns the number of operations in a transaction's longer branch. It returns 1 if t is nil, which stands
+// for any other write.
 func operations(t *pb.TxnRequest) int {
 	most := 1
 	for _, ops := range [...][]*pb.RequestOp{t.GetSuccess(), t.GetFailure()} {
@@ -63,7 +64,8 @@ func operations(t *pb.TxnRequest) int {
 	return most
 }
 
-// weigh returns the size of a write, and whether it has a range. Operators' requests and logins are not gated.
+// weigh returns the size of a write, whether it covers a range of keys, and whether it must wait at the gates.
+// Administrative requests and logins bypass the gates.
 func weigh(r *pb.InternalRaftRequest, encoded *raftactor.EncodedWrite) (bytes int, ranges, gated bool) {
 	switch {
 	case r.Put != nil:
@@ -76,10 +78,11 @@ func weigh(r *pb.InternalRaftRequest, encoded *raftactor.EncodedWrite) (bytes in
 	return 0, false, r.LeaseGrant != nil || r.LeaseRevoke != nil
 }
 
-// proposeInTurn proposes a request once it has its memory, and the gates let it through.
+// proposeInTurn reserves the memory for a request, waits at the gates, and then proposes the request.
 func (in *Intake) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.InternalRaftRequest) (
 	result *proto.Result, err error) {
-	// A call that has reserved its response uses that reserver, because whoever waits must hold nothing.
+	// A call must not wait for memory while it holds another reservation, or calls could wait for each other. So if the
+	// call already has a reserver for its response, use that one.
 	own := in.cfg.Admission.Reserver(ctx, admission.Response)
 	defer own.Release()
 	reserver := cmp.Or(c.Reserver, &own)
@@ -91,7 +94,8 @@ func (in *Intake) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.In
 	var progress raftactor.Progress
 	if gated {
 		who := in.cfg.Admission.Session(ctx).Caller(r.GetHeader().GetUsername())
-		// Taking turns can double a wait, and must not time out a write that arrival order would have served.
+		// Fair queuing can double a write's wait. So allow twice the request timeout, or a write could time out that a
+		// first-come, first-served queue would have served.
 		pass, err := in.cfg.Admission.Gates.Write(ctx, who, operations(r.Txn), bytes, ranges, 2*in.cfg.RequestTimeout)
 		c.Waited += pass.Waited
 		c.WaitedAt(pass.Gate, pass.Waited)
@@ -123,7 +127,7 @@ func (in *Intake) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.In
 		result, progress, err = in.cfg.Raft.ProposeTracked(ctx, r, &c.Write)
 	}
 	took := c.EndPhase(telemetry.PhaseApplyWait)
-	if progress.Outcome.Valid() { // raft still has the request
+	if progress.Outcome.Valid() { // the caller has left, but raft still has the request
 		c.WaitedAt(telemetry.AtCommitOrApply, took)
 	} else {
 		c.WaitedForEntry(took, progress.Committed())
@@ -132,10 +136,13 @@ func (in *Intake) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.In
 	return result, err
 }
 
-// leaveWhenDone holds the slot and the memory of a write whose caller has left, and charges it. Otherwise a client with
-// short deadlines could put any amount of work into raft, for free. The window bounds the number of these goroutines.
+// leaveWhenDone runs in a goroutine after the caller of a write has left. It keeps the write's slot at the gate and its
+// memory until raft is done with the write, and then charges the client for the work. Otherwise a client with short
+// deadlines could put any amount of work into raft without being charged. The gate's window limits the number of these
+// goroutines.
 //
-// A leader that fails may take the write with it, and raft then waits for its timeout. Others must not wait that long.
+// The wait also ends when the leader changes. A failed leader may have lost the write, and raft would report that only
+// after the request timeout. Other writes must not wait so long for the slot.
 func (in *Intake) leaveWhenDone(pass fair.Pass, progress raftactor.Progress, memory admission.Reserver) {
 	defer memory.Release()
 	ctx, cancel := in.cfg.Raft.WhileLeader(context.Background(), in.cfg.Raft.Status().Leader)
