@@ -20,21 +20,23 @@ import (
 
 var errStalled = status.Error(codes.DeadlineExceeded, "etcdserver: the request stalled while memory was short")
 
-// body reads the messages of a request, bounds each and reserves its memory. One goroutine reads.
+// body reads the JSON messages of an HTTP request or a websocket. It limits the size of each message and reserves
+// memory for it. Only one goroutine may read from a body.
 type body struct {
 	call    *call
 	from    io.Reader
 	decoder *json.Decoder
-	// read is how many bytes were read, decoded the offset at which the last whole message ended, and start the one at
-	// which the decoder began.
+	// These are offsets in the body. read is the number of bytes read so far, decoded is the end of the last complete
+	// message, and start is where the current decoder began to read.
 	read, decoded, start int64
 	text                 int64  // the offset after the last byte that is not white space
 	extended             int64  // the offset at which the timeout was last restarted
-	unread               []byte // what an earlier decoder had read ahead
+	unread               []byte // bytes that an earlier decoder had buffered but not decoded
 	memory               admission.Reservation
-	// untimed says that a stream may be silent: it is not in the middle of a large one.
+	// untimed is set while no read timeout applies. That is the case for a stream of requests, except in the middle of a
+	// large message.
 	untimed bool
-	// guardErr is what is wrong with the guard of the last message, or nil.
+	// guardErr is the mistake that decode found in the comparisons of the last message, or nil.
 	guardErr error
 
 	reading  sync.Mutex  // held during Read
@@ -92,7 +94,7 @@ func (b *body) Read(p []byte) (int, error) {
 	if text := len(bytes.TrimRight(p[:n], " \t\r\n")); text > 0 {
 		b.text = b.read + int64(text)
 	} else if b.untimed && b.text <= b.decoded {
-		return 0, err // a heartbeat between messages belongs to none
+		return 0, err // white space between messages is a heartbeat, and counts toward no limit
 	}
 	b.read += int64(n)
 	if b.untimed && b.read-b.decoded > bodyBytesFree {
@@ -107,11 +109,12 @@ func (b *body) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// receive waits for input. In the middle of a large message that wait is an upload, which a shortage may end.
+// receive waits for more input. In the middle of a large message, it registers the wait as an admission.Upload, so that
+// the gateway can abort a stalled request when memory is short.
 func (b *body) receive(p []byte) (int, error) {
 	if b.read-b.decoded > bodyBytesFree {
 		upload := b.memory.Track(func() {
-			_ = b.fail(errStalled) // Read returns it
+			_ = b.fail(errStalled) // Read will return this error
 			b.call.interrupt()
 		})
 		defer upload.End()
@@ -119,7 +122,7 @@ func (b *body) receive(p []byte) (int, error) {
 	return b.from.Read(p)
 }
 
-// awaited names the message of a stream that is being read.
+// awaited describes the message of a stream that is being read, for the text of a timeout error.
 func (b *body) awaited() string {
 	if b.decoded == 0 {
 		return "first message"
@@ -127,7 +130,8 @@ func (b *body) awaited() string {
 	return "next message"
 }
 
-// discard reads the rest of a malformed body, because only a reader notices that the client has gone.
+// discard reads and drops the rest of a malformed body. The call goes on, and only a pending read notices when the
+// client disconnects.
 func (b *body) discard() {
 	if b.complete.Load() {
 		return
@@ -141,7 +145,7 @@ func (b *body) discard() {
 	b.complete.Store(true)
 }
 
-// extendTimeout restarts the timeout of a message that has one.
+// extendTimeout restarts the read timeout of the current message, if a timeout applies.
 func (b *body) extendTimeout() {
 	b.extended = b.read
 	if !b.untimed && !b.complete.Load() {
@@ -149,7 +153,7 @@ func (b *body) extendTimeout() {
 	}
 }
 
-// buffer accounts for size bytes of text.
+// buffer reserves the memory that the decoder needs to buffer size bytes of JSON.
 func (b *body) buffer(size int64) error {
 	if size <= bodyBytesFree {
 		return nil
@@ -157,7 +161,7 @@ func (b *body) buffer(size int64) error {
 	return b.reserve(bufferCopies*size, size)
 }
 
-// reserve charges bytes, of which allocated exist already.
+// reserve grows the body's memory reservation to bytes. allocated is the part of those bytes that is already in use.
 func (b *body) reserve(bytes, allocated int64) error {
 	err := b.memory.Admit(bytes, allocated)
 	if errors.Is(err, admission.ErrExceedsMemory) {
@@ -169,8 +173,9 @@ func (b *body) reserve(bytes, allocated int64) error {
 	return nil
 }
 
-// next decodes the next message into m and returns its protobuf encoding, or io.EOF. The handler decodes that again,
-// because protobuf's Unmarshal decides what may enter the log.
+// next decodes the next JSON message into m and returns its protobuf encoding. It returns io.EOF at the end of the
+// body. The handler decodes that encoding again, so that protobuf's Unmarshal decides what may enter the raft log, as
+// it does for a gRPC call.
 func (b *body) next(m protobuf.Message) ([]byte, error) {
 	if b.decoder == nil {
 		b.decoder = json.NewDecoder(b)
@@ -194,11 +199,12 @@ func (b *body) next(m protobuf.Message) ([]byte, error) {
 		return nil, b.fail(status.Errorf(codes.ResourceExhausted, "grpc: received message larger than max (%d vs. %d)",
 			len(encoded), limit))
 	}
-	b.memory.Keep(int64(len(encoded))) // the handler charges what it decodes from that
+	b.memory.Keep(int64(len(encoded))) // the handler reserves its own memory for the decoded message
 	return encoded, nil
 }
 
-// inPlace gets a message's text while that is in the decoder's buffer. A json.RawMessage would copy it.
+// inPlace is a function that gets a message's JSON text directly from the decoder's buffer. A json.RawMessage would
+// copy the text.
 type inPlace func(text []byte)
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -227,7 +233,8 @@ func (b *body) decodeText(text []byte, m protobuf.Message) (err error) {
 	return nil
 }
 
-// advance moves past a message. A decoder never shrinks its buffer, so it is dropped after a large one.
+// advance updates the offsets and the timeout after a message has been decoded. After a large message it drops the
+// decoder, because a json.Decoder never shrinks its buffer.
 func (b *body) advance() {
 	if !b.untimed {
 		b.untimed = b.call.route.ClientStreams

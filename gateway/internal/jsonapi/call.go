@@ -19,7 +19,7 @@ import (
 	"troupe/gateway/internal/wire"
 )
 
-// errClientGone ends a call whose client cannot be told anything.
+// errClientGone ends a call whose client has disconnected, and so cannot get a response.
 var errClientGone = status.Error(codes.Canceled, context.Canceled.Error())
 
 // call is one HTTP request or websocket.
@@ -27,11 +27,14 @@ type call struct {
 	handler *Handler
 	route   route
 	ctx     context.Context
-	// end ends the call with the status for the client.
+	// end cancels ctx. Its argument is the status that the client gets.
 	end  context.CancelCauseFunc
 	body body
-	// onMessage runs when a message with a deadline is decoded: a single one, or one for which onLargeMessage has run.
-	// onLargeMessage starts the deadline anew. onBodyRead runs when a call with one request has read its body.
+	// These hooks manage the read deadline of the HTTP request or websocket:
+	//   - onMessage runs after a message with a deadline has been decoded. That is the only request of a call, or a
+	//     message of a stream for which onLargeMessage has run.
+	//   - onLargeMessage restarts the deadline.
+	//   - onBodyRead runs after a call with a single request has read its whole body.
 	onMessage, onLargeMessage, onBodyRead func()
 	// interrupt makes the current read of the body fail. It does not wait.
 	interrupt func()
@@ -40,11 +43,12 @@ type call struct {
 	watches watches
 	// chunks is nil unless the response goes over HTTP/1.1.
 	chunks *httpserver.Chunks
-	// sending is the reservation of the response that is being written.
+	// sending is the memory reservation of the response that is being written.
 	sending atomic.Pointer[admission.Reservation]
 }
 
-// yield comes before a stream opens or ends.
+// yield lets other goroutines run first if the call streams its responses, because opening and ending a stream is
+// expensive. See admission.Yield.
 func (c *call) yield() {
 	if c.route.ServerStreams {
 		admission.Yield()
@@ -81,10 +85,11 @@ func (c *call) serve(w http.ResponseWriter, r *http.Request) {
 		runtime.HTTPError(ctx, mux, format, w, r, &runtime.HTTPStatusError{HTTPStatus: httpStatus(err), Err: err})
 		return
 	}
-	_ = s.reply.writeTo(c.whole(w)) // it fails if the client has gone
+	_ = s.reply.writeTo(c.whole(w)) // fails only if the client has disconnected
 }
 
-// readRequests returns the encoded requests. A single one is read at once.
+// readRequests returns a channel with the call's requests in protobuf encoding. A stream of requests is read by a new
+// goroutine. A single request is read before readRequests returns.
 func (c *call) readRequests(ctx context.Context) (<-chan []byte, error) {
 	switch {
 	case c.route.Handler == nil:
@@ -108,7 +113,7 @@ func (c *call) readRequests(ctx context.Context) (<-chan []byte, error) {
 	}
 	c.onBodyRead()
 	if c.route.ServerStreams {
-		c.body.memory.Release() // the stream may last for ever, and its handler reserves what it keeps
+		c.body.memory.Release() // the stream may never end, and its handler reserves the memory that it keeps
 	}
 	requests := make(chan []byte, 1)
 	requests <- request
@@ -116,8 +121,8 @@ func (c *call) readRequests(ctx context.Context) (<-chan []byte, error) {
 	return requests, nil
 }
 
-// readStream passes requests on until the body ends. To the handler, a bad message is the end of the body, so the
-// requests before it are answered before the client gets the error.
+// readStream sends the body's messages to requests until the body ends. The handler sees an invalid message as the end
+// of the body. So the client gets the responses to the earlier requests before it gets the error.
 func (c *call) readStream(requests chan<- []byte) {
 	defer close(requests)
 	defer c.body.memory.Release()

@@ -15,26 +15,31 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-// base64ChunkBytes is a multiple of three, so that only the last piece of a value is padded.
+// base64ChunkBytes is how much of a large value is base64-encoded at a time. It is a multiple of three, so that only
+// the last chunk of a value is padded.
 const base64ChunkBytes = 3 << 10
 
-// chunkEncoder turns a large protobuf encoding into the text that format would make of it, one piece at a time.
+// chunkEncoder converts a large protobuf-encoded response to JSON incrementally. Its output is the same as that of the
+// marshaler format.
 //
-// Decoding a whole list and then encoding it takes up to eight times its size, and a slow client would hold the text
-// for minutes. Here a response never takes more than its encoding, which is freed as it is read.
+// Decoding a whole response and then marshaling it takes up to eight times the size of the encoding, and a slow client
+// would keep the JSON in memory for minutes. With chunkEncoder, a response never takes more memory than its encoding,
+// which is freed as the client reads.
 //
-// It walks the fields of a large message. An element of a list, and a field that is large itself, is written at once.
-// The other fields are collected, and written in the order of their numbers, which is their order in etcd's messages.
-// The elements of a list must not be separated by another list or a large field; no encoder does that.
+// chunkEncoder iterates over the fields of a large message. It writes each element of a repeated field, and each large
+// field, immediately. It collects the remaining small fields and writes them in the order of their field numbers, which
+// is their order in etcd's messages. The elements of a repeated field must not be interrupted by another repeated field
+// or by a large field. No protobuf encoder produces such an order.
 type chunkEncoder struct {
 	from *mem.Reader
 	to   *bufio.Writer
-	// counter is what to writes to, if only the length is wanted. Base64 is then counted without being made.
+	// counter is set if only the length of the JSON is needed. It is then the destination of the writer to, and the length
+	// of base64 text is computed without encoding it.
 	counter *byteCounter
 	scratch []byte
-	// direct is the buffer of directEncoder and of base64.
+	// direct is the output buffer that is reused for directEncoder and for base64.
 	direct []byte
-	err    error // the first
+	err    error // the first error
 }
 
 // object is the state of a large message that is being written.
@@ -47,7 +52,7 @@ type object struct {
 	separator string
 }
 
-// message writes the message that the next bytes encode.
+// message writes the JSON for the message that is encoded in the next bytes of the input.
 func (p *chunkEncoder) message(of protoreflect.MessageDescriptor, bytes int) {
 	var whole []byte
 	if bytes <= wholeBytesMax {
@@ -74,7 +79,8 @@ func (p *chunkEncoder) message(of protoreflect.MessageDescriptor, bytes int) {
 	p.text("}")
 }
 
-// writeDirect writes a small message, unless directEncoder declines it.
+// writeDirect writes a small message with directEncoder. It returns false, and writes nothing, if directEncoder does
+// not support the message.
 func (p *chunkEncoder) writeDirect(of protoreflect.MessageDescriptor, encoded []byte) bool {
 	l := layouts()[of]
 	e := directEncoder{text: p.direct[:0], measuring: p.counter != nil}
@@ -89,10 +95,10 @@ func (p *chunkEncoder) writeDirect(of protoreflect.MessageDescriptor, encoded []
 	return true
 }
 
-// field reads one field of an object.
+// field reads the next field of the message o, and either writes or collects it.
 func (p *chunkEncoder) field(o *object) {
 	tag := p.varint()
-	value := p.varint() // of a number; otherwise the length
+	value := p.varint() // the value of a varint field, or else the field's length
 	number, encoding := protowire.DecodeTag(tag)
 	field := o.collected.Descriptor().Fields().ByNumber(number)
 	head := protowire.AppendVarint(protowire.AppendVarint(p.scratch[:0], tag), value)
@@ -127,7 +133,8 @@ func (p *chunkEncoder) beginValue(o *object, field protoreflect.FieldDescriptor)
 	}
 }
 
-// writeCollected ends the current list, and writes the collected fields that come before a number.
+// writeCollected closes the current JSON array, if there is one. It then writes the collected fields whose numbers are
+// less than before.
 func (p *chunkEncoder) writeCollected(o *object, before protowire.Number) {
 	if o.list != nil {
 		o.list = nil
@@ -198,7 +205,7 @@ func (p *chunkEncoder) text(text string) {
 	p.failed(err)
 }
 
-// failed records an error, and reports whether there has been one.
+// failed records err if it is the first error, and reports whether any error has occurred.
 func (p *chunkEncoder) failed(err error) bool {
 	if p.err == nil {
 		p.err = err
@@ -206,7 +213,7 @@ func (p *chunkEncoder) failed(err error) bool {
 	return p.err != nil
 }
 
-// flush returns the first error.
+// flush writes the buffered output, and returns the first error.
 func (p *chunkEncoder) flush() error {
 	if p.err == nil {
 		p.err = p.to.Flush()

@@ -10,44 +10,51 @@ import (
 	"sync"
 )
 
-// The first byte of a frame that is a whole message, and the lengths that announce a longer one (RFC 6455, 5.2).
+// Constants of the websocket frame header (RFC 6455, section 5.2). frameText and frameClose are the first byte of an
+// unfragmented text frame and of a close frame. A length byte of length16Bits or length64Bits means that a longer
+// length field follows.
 const (
 	frameText, frameClose      = 0x81, 0x88
 	length16Bits, length64Bits = 126, 127
 )
 
-// controlBytesMax bounds the pongs that wait. Beyond it the older ones are dropped, as the RFC allows.
+// controlBytesMax limits the pong frames that are queued behind a message. Beyond this size the older pongs are
+// dropped, as RFC 6455 allows.
 const controlBytesMax = 4 << 10
 
-// frameWriter writes each message of a websocket as one frame, piece by piece.
+// frameWriter sends each websocket message as a single frame, in several writes.
 //
-// The websocket library makes a frame of each write, so it would need a large message in memory as a whole. Here it
-// writes only the control frames. One that comes during a message follows that message. A pong does not wait for that,
-// because the library would close the websocket of a slow reader after 5 s. A close frame does, because the library
-// closes the connection next.
+// The websocket library turns each write into a frame of its own, so a large message would have to be in memory as a
+// whole. Therefore frameWriter writes the data frames itself, and the library writes only control frames.
+//
+// A control frame that the library writes during a message is queued, and sent after that message. For a pong, the
+// library's write returns at once, because the library closes the websocket if the write takes 5 s, as it may with a
+// slow reader. For a close frame, the write blocks until the frame has been sent, because the library closes the
+// connection next.
 type frameWriter struct {
 	http.ResponseWriter
-	// to belongs to the message while there is one, and otherwise to the holder of mu.
+	// to writes to the connection. During a message, only writeMessage may use it. At other times, mu guards it.
 	to *bufio.Writer
 
 	mu      sync.Mutex
-	message chan struct{} // is closed when the current message has ended; nil without one
-	control []byte        // the frames that follow it
-	closed  bool          // nothing may follow a close frame or half a message
+	message chan struct{} // closed when the current message ends; nil between messages
+	control []byte        // control frames to send after the current message
+	closed  bool          // set after a close frame or a failed message, which nothing may follow
 }
 
-// Hijack implements http.Hijacker, for the library.
+// Hijack implements http.Hijacker. It gives the websocket library a writer that leads to controlWriter.
 func (f *frameWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	socket, buffers, err := http.NewResponseController(f.ResponseWriter).Hijack()
 	if err != nil {
 		return nil, nil, err
 	}
 	f.to = buffers.Writer
-	const controlFrameBytesMax = 2 + 125 // so that each arrives in one write
+	const controlFrameBytesMax = 2 + 125 // so that each control frame reaches controlWriter in one Write
 	return socket, bufio.NewReadWriter(buffers.Reader, bufio.NewWriterSize(controlWriter{f}, controlFrameBytesMax)), nil
 }
 
-// writeMessage sends what write produces, which has exactly that length. It holds no lock while it waits.
+// writeMessage sends one message, whose content write must produce with exactly length bytes. It does not hold mu while
+// it waits for the client.
 func (f *frameWriter) writeMessage(length int, write func(io.Writer) error) error {
 	if err := f.begin(length); err != nil {
 		return err
@@ -85,7 +92,8 @@ func (f *frameWriter) begin(length int) error {
 	return nil
 }
 
-// takeControlOrEnd returns the frames that wait. If there are none, or the message has failed, it ends the message.
+// takeControlOrEnd returns the queued control frames. If there are none, or if failure is not nil, it ends the current
+// message and returns nil.
 func (f *frameWriter) takeControlOrEnd(failure error) []byte {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -100,10 +108,10 @@ func (f *frameWriter) takeControlOrEnd(failure error) []byte {
 	return nil
 }
 
-// controlWriter is what the library writes to.
+// controlWriter receives the control frames that the websocket library writes.
 type controlWriter struct{ frames *frameWriter }
 
-// Write takes one control frame.
+// Write sends or queues one complete control frame.
 func (w controlWriter) Write(frame []byte) (int, error) {
 	message, err := w.frames.writeControl(frame)
 	if message != nil && frame[0] == frameClose {
@@ -112,7 +120,8 @@ func (w controlWriter) Write(frame []byte) (int, error) {
 	return len(frame), err
 }
 
-// writeControl sends a frame, or queues it and returns the message that it follows.
+// writeControl sends a control frame. During a message it queues the frame instead, and returns the channel that is
+// closed when that message ends.
 func (f *frameWriter) writeControl(frame []byte) (message <-chan struct{}, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

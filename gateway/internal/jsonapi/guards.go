@@ -13,20 +13,24 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// format drops what it does not know, as etcd does, because real clients send stray fields. But a transaction would
-// then write under another guard than the one that was written down, or under none. So those slips are refused.
-// The handler does that, after the checks that etcd makes too, because programs match etcd's errors.
+// Like etcd, the JSON decoder ignores unknown fields, because real clients send stray fields. That is dangerous in a
+// transaction's guard, which is its list of comparisons. With a misspelled field, the transaction would write under a
+// different condition than the client intended, or unconditionally. This file detects such mistakes.
+//
+// The Txn handler returns the error only after the checks that etcd also makes, because programs match on etcd's
+// errors.
 
-// comparisonParts are the target, the result and the operand.
+// comparisonParts is the number of parts of a comparison that checkComparison counts: target, result and operand.
 const comparisonParts = 3
 
-// decode reads a request. guardErr says what is wrong with the guard of a transaction that could be read.
+// decode parses a JSON request into m. err is set if the text cannot be parsed. guardErr is set if m is a transaction
+// that was parsed, but whose comparisons contain a mistake.
 func decode(text []byte, m protobuf.Message) (guardErr, err error) {
 	txn, isTxn := m.(*pb.TxnRequest)
 	if !isTxn {
 		return nil, format.UnmarshalOptions.Unmarshal(text, m)
 	}
-	if protojson.Unmarshal(text, txn) != nil { // most have nothing unknown, and are read once
+	if protojson.Unmarshal(text, txn) != nil { // most requests have no unknown field, and are parsed only once
 		if err := format.UnmarshalOptions.Unmarshal(text, txn); err != nil {
 			return nil, err
 		}
@@ -35,7 +39,8 @@ func decode(text []byte, m protobuf.Message) (guardErr, err error) {
 	return cmp.Or(guardErr, checkOperands(txn)), nil
 }
 
-// checkOperands refuses an operand that its comparison would ignore. Real clients send those that are zero.
+// checkOperands rejects a comparison that would ignore its operand, because the operand is for a different target.
+// Operands that are zero are accepted, because real clients send them.
 func checkOperands(txn *pb.TxnRequest) error {
 	for _, c := range txn.GetCompare() {
 		if target, given := operandOf(c); given && target != c.Target {
@@ -52,7 +57,8 @@ func checkOperands(txn *pb.TxnRequest) error {
 	return nil
 }
 
-// operandOf returns the target for which a comparison has an operand that is not zero.
+// operandOf returns the target that a comparison's operand belongs to. given is false if the operand is zero or
+// missing.
 func operandOf(c *pb.Compare) (_ pb.Compare_CompareTarget, given bool) {
 	switch {
 	case c.GetCreateRevision() != 0:
@@ -67,7 +73,8 @@ func operandOf(c *pb.Compare) (_ pb.Compare_CompareTarget, given bool) {
 	return pb.Compare_VERSION, c.GetVersion() != 0
 }
 
-// txnText reads the text of a transaction that format has accepted, in one pass. Each method consumes one value.
+// txnText checks the JSON of a transaction for misspelled names, in one pass. The JSON must have been parsed
+// successfully before. Each method consumes one JSON value.
 type txnText struct{ decoder *json.Decoder }
 
 func (t txnText) checkTxn() error {
@@ -98,7 +105,8 @@ func (t txnText) checkOperation() error {
 	})
 }
 
-// checkComparison accepts an unknown field only if it cannot be a misspelling of a part that is missing.
+// checkComparison rejects a comparison that has an unknown field and also lacks its target, result or operand. The
+// unknown field may then be a misspelling of the missing part.
 func (t txnText) checkComparison() error {
 	parts, unknown := 0, ""
 	err := t.eachField(func(name string) error {
@@ -120,10 +128,11 @@ func (t txnText) checkComparison() error {
 	return err
 }
 
-// checkName accepts another spelling of the default, since an unknown name stands for that.
+// checkName rejects an unknown name for an enum value, which the decoder would treat as the default value. Another
+// spelling of the default, such as "equal", is accepted, because it has the intended effect.
 func (t txnText) checkName(field string, known protoreflect.EnumValueDescriptors) error {
 	token, err := t.decoder.Token()
-	name, _ := token.(string) // otherwise a number or null
+	name, _ := token.(string) // name is "" for a number or null
 	meansDefault := name == "" || name == "0" || strings.EqualFold(name, string(known.ByNumber(0).Name()))
 	if meansDefault || known.ByName(protoreflect.Name(name)) != nil {
 		return err
@@ -135,7 +144,7 @@ func (t txnText) checkName(field string, known protoreflect.EnumValueDescriptors
 	return fmt.Errorf("a comparison has the unknown %s %.40q; use one of %s", field, name, strings.Join(names, ", "))
 }
 
-// eachField calls visit for each field of an object, which must consume its value.
+// eachField calls visit for each field of a JSON object. visit must consume the field's value.
 func (t txnText) eachField(visit func(name string) error) error {
 	return t.each(func() error {
 		token, err := t.decoder.Token()
@@ -146,7 +155,7 @@ func (t txnText) eachField(visit func(name string) error) error {
 	})
 }
 
-// each calls visit until an array or an object has ended. null is empty.
+// each calls visit until the next JSON array or object ends. It treats null as empty.
 func (t txnText) each(visit func() error) error {
 	if opening, err := t.decoder.Token(); opening == nil {
 		return err

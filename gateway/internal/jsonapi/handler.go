@@ -18,21 +18,22 @@ import (
 	"troupe/gateway/internal/wire"
 )
 
-// Prefix begins every path. BetaPrefix is an older name for it.
+// Prefix is the prefix of all paths of the JSON API. BetaPrefix is an older alias for it.
 const (
 	Prefix     = "/v3/"
 	BetaPrefix = "/v3beta/"
 )
 
-// Config is what a Handler needs. All fields are required.
+// Config configures a Handler. All fields are required.
 type Config struct {
-	// Methods are the handlers by full name. A unary method is a stream of one message each way.
+	// Methods are the gRPC handlers by full method name. A unary method is a stream with one message in each direction.
 	Methods   map[string]grpc.StreamDesc
 	Codec     *wire.Codec
 	Admission *admission.Gateway
-	// OriginAllowed reports whether a request may open a websocket, TrustsCookies whether a cookie may authenticate it.
+	// OriginAllowed reports whether a request may open a websocket. TrustsCookies reports whether a cookie may
+	// authenticate that request.
 	OriginAllowed, TrustsCookies func(*http.Request) bool
-	// Lifetime ends all calls and websockets.
+	// Lifetime is the server's context. When it is canceled, all calls and websockets end.
 	Lifetime context.Context
 	// MessageBytesMax is the largest request that gRPC would receive.
 	MessageBytesMax int
@@ -41,12 +42,13 @@ type Config struct {
 // Handler serves the paths under Prefix. Its fields may be changed before the first request.
 type Handler struct {
 	Config
-	// BodyTimeout bounds the wait for each bodyStepBytes of a single request, and of a stream's message that holds a
-	// reservation.
+	// BodyTimeout limits the wait for each bodyStepBytes of a request. In a stream of requests, it applies only to
+	// messages that are larger than bodyBytesFree, because those hold a memory reservation.
 	BodyTimeout time.Duration
-	// BodyBytesMax bounds the text of one message plus ObjectBytes for each object in it.
+	// BodyBytesMax limits the size of one message, counted as its JSON text plus ObjectBytes for each object in it.
 	BodyBytesMax int64
-	// DiscardBytesMax is how much of a refused body is read, so that a client that is still sending gets the response.
+	// DiscardBytesMax is how much of a rejected body is read and dropped, so that a client that is still sending gets the
+	// response.
 	DiscardBytesMax int64
 
 	mux    *runtime.ServeMux
@@ -83,8 +85,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.body = body{call: c, from: r.Body, memory: h.Admission.Session(request).Reservation(admission.JSONBody)}
 	c.body.untimed = c.route.ClientStreams
 	defer c.body.memory.Release()
-	// net/http cancels a request when a read fails, before the reader learns why. So the call has its own context, and a
-	// read in progress gets to end it with the reason.
+	// When a read fails, net/http cancels the request's context before the reader sees the error. So the call has a
+	// context of its own, which is canceled only after a read in progress has had the chance to set the real cause.
 	c.ctx, c.end = context.WithCancelCause(context.WithValue(context.WithoutCancel(request), callKey{}, c))
 	defer c.end(nil)
 	defer context.AfterFunc(request, func() {
@@ -134,29 +136,34 @@ func (h *Handler) servePlain(w http.ResponseWriter, r *http.Request, c *call) {
 		startTimeout()
 		_, _ = io.CopyN(io.Discard, c.body.from, h.DiscardBytesMax)
 	case c.route.ClientStreams:
-		// Interrupt the reader. net/http would too, but would then wait for the rest of the body without a deadline.
+		// Interrupt the goroutine that reads the body. net/http would do so too, but would then wait for the rest of the body
+		// without a deadline.
 		past := time.Unix(1, 0)
 		readUntil(past)
 		defer readUntil(past) // the reader may have just moved the deadline
 		if client != nil && r.ProtoMajor == 1 {
-			client.Spent.Store(true) // it cannot carry another request
+			client.Spent.Store(true) // the connection cannot carry another request
 		}
 	}
 	c.reader.Wait()
 }
 
-// stepWriter reports the progress of a large response, so that a slow client is not taken for a stalled one.
+// stepWriter writes a large response in steps and records progress after each step. Otherwise the gateway would mistake
+// a slow client for one that has stopped reading.
 type stepWriter struct {
 	http.ResponseWriter
 	call  *call
 	http1 bool
 }
 
-// Unwrap serves http.ResponseController.
+// Unwrap returns the underlying writer, for http.ResponseController.
 func (w stepWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// WriteHeader announces that an HTTP/1.1 connection closes after an error, if nobody will read the rest of the body.
-// HTTP/2 only resets the stream: the header would end a connection that other requests share.
+// WriteHeader adds "Connection: close" in these cases:
+//   - An HTTP/1.1 stream of requests fails before its body was read to the end. With HTTP/2 only the stream is reset,
+//     because the header would end a connection that other requests share.
+//   - The gateway wants the client to reconnect.
+//   - The status is 429, and the connection is outside the connection budget.
 func (w stepWriter) WriteHeader(code int) {
 	if w.http1 && code >= http.StatusBadRequest && w.call.route.ClientStreams && !w.call.body.complete.Load() {
 		w.Header().Set("Connection", "close")
@@ -173,7 +180,7 @@ func (w stepWriter) Write(p []byte) (int, error) {
 	return steps{w.ResponseWriter, w.call}.Write(p)
 }
 
-// steps is the Write of stepWriter for any writer.
+// steps writes to any io.Writer in steps of writeBytes, and records the call's progress after each step.
 type steps struct {
 	to   io.Writer
 	call *call

@@ -10,7 +10,8 @@ import (
 // marshaler is protobuf's JSON mapping without spaces.
 type marshaler struct{ runtime.JSONPb }
 
-// format uses the field names of the .proto files, omits unset fields and skips unknown ones.
+// format is the marshaler of all requests and responses. It uses the field names of the .proto files, omits unset
+// fields, and ignores unknown fields.
 var format = &marshaler{runtime.JSONPb{UseProtoNames: true,
 	DiscardUnknown: true}}
 
@@ -48,7 +49,8 @@ func withoutSpaces(text []byte) []byte {
 	return kept
 }
 
-// stringLen is the length of the JSON string with which a text begins, with its quotes; 0 for no text.
+// stringLen returns the length of the JSON string at the start of text, including its quotes. It returns 0 if text is
+// empty.
 func stringLen(text []byte) int {
 	for i := 1; i < len(text); i++ {
 		at := bytes.IndexByte(text[i:], '"')
@@ -57,7 +59,7 @@ func stringLen(text []byte) int {
 		}
 		i += at
 		backslashes := i - len(bytes.TrimRight(text[:i], `\`))
-		if backslashes%2 == 0 { // an odd one escapes the quote
+		if backslashes%2 == 0 { // an odd number of backslashes escapes the quote
 			return i + 1
 		}
 	}

@@ -17,7 +17,7 @@ import (
 // route is the gRPC method behind a path.
 type route struct {
 	grpc.StreamDesc
-	method            string // the full name
+	method            string // the full gRPC method name
 	request, response protoreflect.MessageType
 }
 

@@ -13,17 +13,18 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// stream is a call as its gRPC handler sees it.
+// stream presents a JSON call to its gRPC handler as a grpc.ServerStream.
 type stream struct {
 	call     *call
 	ctx      context.Context
 	requests <-chan []byte
-	// reply is that of a unary call. It is written after the handler returns, so a slow client holds no call slot.
+	// reply is the response of a unary call. It is written after the handler has returned, so that a slow client does not
+	// count against the limit on running calls.
 	reply reply
 
-	mu      sync.Mutex // a write may outlast the handler
+	mu      sync.Mutex // guards w, because a write may outlast the handler
 	w       http.ResponseWriter
-	started bool // the header is complete
+	started bool // the response headers have been set
 }
 
 // Context implements grpc.ServerStream.
@@ -67,7 +68,8 @@ func (s *stream) SendMsg(m any) error {
 		s.reply = out
 		return nil
 	}
-	// A write to a stalled client outlasts the call, but the sender must not: it may hold a snapshot and its slot.
+	// A write to a client that has stopped reading may block even after the call has ended. SendMsg must return then,
+	// because the handler may hold a snapshot and its slot. So the write gets a goroutine of its own.
 	written := make(chan error, 1)
 	go func() {
 		err := s.write(&out)
@@ -101,7 +103,7 @@ func (s *stream) write(out *reply) error {
 	return nil
 }
 
-// whole returns a writer that keeps each response in one piece, if the protocol has such pieces.
+// whole returns a writer that sends each response as one chunk if the protocol is HTTP/1.1. Otherwise it returns w.
 func (c *call) whole(w http.ResponseWriter) io.Writer {
 	if c.chunks == nil {
 		return w
@@ -109,14 +111,16 @@ func (c *call) whole(w http.ResponseWriter) io.Writer {
 	return chunkWriter{w, c}
 }
 
-// chunkWriter is the messageWriter of HTTP/1.1. It also serves calls that are no stream: Perl's Net::Etcd takes one
-// chunk for the whole response. A Content-Length would not help, since its HTTP library divides such a body at will.
+// chunkWriter is the messageWriter for HTTP/1.1. Unary calls use it too, because Perl's Net::Etcd treats the first
+// chunk as the whole response. A Content-Length would not help that client, because its HTTP library splits such a body
+// at arbitrary points.
 type chunkWriter struct {
 	response http.ResponseWriter
 	call     *call
 }
 
-// Write sends one response. net/http makes one chunk of what is written in one step.
+// Write sends one response as one chunk. A small response goes through net/http, which makes one chunk of a single
+// write.
 func (w chunkWriter) Write(line []byte) (int, error) {
 	if len(line) <= writeBytes {
 		return w.response.Write(line)
@@ -146,7 +150,7 @@ func (s *stream) start() {
 	}
 }
 
-// finish ends a stream of responses whose handler returned err. An error is the last line.
+// finish ends a stream of responses whose handler returned err. An error is sent to the client as the last line.
 func (s *stream) finish(err error) {
 	if s.ctx.Err() != nil {
 		err = statusOf(s.ctx)

@@ -15,12 +15,15 @@ var errNoWatch = status.Error(codes.InvalidArgument, "etcdserver: the request cr
 // watches is the state of a watch stream.
 type watches struct {
 	mu                  sync.Mutex
-	requested, answered int // creations
+	requested, answered int // watch creations that were requested, and that got their response
 	bodyEnded           bool
 }
 
-// trackWatches notes a request, a written response or, for nil, the end of the body. If the body exceeded a limit
-// or created no watch, the stream fails once all creations are answered. Otherwise the handler ends it, as over gRPC.
+// trackWatches updates the state of a watch stream. m is a request that was read, a response that was written, or nil
+// for the end of the request body.
+//
+// If the body has exceeded a limit or has requested no watch, trackWatches fails the stream, but only after every
+// create request has had its response. In all other cases the handler decides when the stream ends, as over gRPC.
 func (c *call) trackWatches(m protobuf.Message) {
 	if c.route.method != pb.Watch_Watch_FullMethodName {
 		return
@@ -48,8 +51,9 @@ func (c *call) trackWatches(m protobuf.Message) {
 	}
 }
 
-// outlive reports whether watches go on after this failure of the body. They do after a malformed message, as in etcd,
-// where clients get away with a stray brace or a "ping". The caller holds the lock.
+// outlive reports whether the stream's watches continue after the request body has failed with this error. As in etcd,
+// they continue after a malformed message, because some clients send a stray brace or a "ping". The caller must hold
+// w.mu.
 func (w *watches) outlive(failure error) bool {
 	return w.requested > 0 && status.Code(failure) == codes.InvalidArgument
 }
