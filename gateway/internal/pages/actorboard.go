@@ -12,13 +12,16 @@ import (
 )
 
 const (
-	// A chart has one unit of width for each period. Its height covers chartDecades powers of ten.
+	// The size of a chart in SVG units. Each period of the timeline is one unit wide. The vertical axis is logarithmic,
+	// and covers chartDecades powers of ten.
 	chartWidth, chartHeight, chartDecades = 120, 20, 4
-	// delayFloor is the bottom of the chart of delays, and slowDelay where its bars change colour. Both are seconds.
+	// delayFloor is the delay at the bottom of a chart, and slowDelay is the delay from which a bar is coloured as slow.
+	// Both are in seconds.
 	delayFloor, slowDelay = 0.001, 0.25
 )
 
-// componentOrder is the way of a write through a member. Other components follow as one group.
+// componentOrder lists the components in the order in which a write passes through a member. The page shows all other
+// components after these, as one group.
 var componentOrder = []string{"gateway", "raft", "store", "watch"}
 
 // boardGroup has the rows of one component on the HTML page.
@@ -33,12 +36,12 @@ type boardRow struct {
 	Shown           []actorView
 	Queued, Deepest int
 	Longest         float64
-	// Bars has the SVG paths of the charts, by the class that colours them. Level is the class of Longest.
+	// Bars has the SVG paths of the charts, by the CSS class that colours them. Level is the CSS class for Longest.
 	Bars  map[string][]byte
 	Level string
 }
 
-// Board groups the kinds by component.
+// Board groups the kinds of actor by component, for the HTML page.
 func (v *actorsView) Board() []boardGroup {
 	groups := make([]boardGroup, len(componentOrder)+1)
 	for _, k := range v.Kinds {
@@ -60,7 +63,7 @@ func (v *actorsView) boardRow(k kindView) boardRow {
 	periods := v.Timeline.Kinds[k.Kind]
 	for i, p := range periods {
 		end := chartWidth - len(periods) + i + 1
-		// A delay is recorded when it ends, so its bar reaches back to where it began.
+		// A delay is recorded in the period in which it ends, so its bar extends left to where the delay began.
 		row.addBar(delayLevel(p.delay()), end, math.Ceil(p.delay()/v.Timeline.PeriodSeconds), p.delay()/delayFloor)
 		row.addBar("depth", end, 1, float64(p.Depth))
 		row.Longest, row.Deepest = max(row.Longest, p.delay()), max(row.Deepest, p.Depth)
@@ -93,7 +96,7 @@ func (v *actorsView) Urgent() []actorView {
 		func(a actorView) bool { return a.rank < actors.Stuck })
 }
 
-// alert is the worst problem, for the browser's tab.
+// alert returns the worst current problem, for the title of the browser's tab, or "" if there is none.
 func (v *actorsView) alert() string {
 	urgent := v.Urgent()
 	switch {
@@ -113,7 +116,8 @@ func (l Limit) Awaited() string {
 	return strings.ReplaceAll(what, "_", " ")
 }
 
-// Reached reports whether calls are refused. For client_bytes, that begins with the connection that holds most.
+// Reached reports whether this limit is causing calls to be rejected. client_bytes counts as reached before it is full,
+// because the connection that holds the most memory is rejected that early.
 func (l Limit) Reached() bool {
 	if l.Name == "client_bytes" {
 		return float64(l.Open) >= 0.77*float64(l.Bound)

@@ -8,27 +8,29 @@ import (
 	"troupe/actors"
 )
 
-// jobStuck is the condition of an actor whose turn and mailbox are neither stuck nor full, but which has a stuck job.
-// The runtime calls that actor stuck too. The pages do not, because it still handles its messages.
+// jobStuck is the condition shown for an actor that has a stuck background job, but is not stuck in a turn and has no
+// full mailbox. Package actors reports such an actor as Stuck. The pages show a separate condition, because the actor
+// still handles its messages.
 const jobStuck = "job stuck"
 
-// jobView is one running job.
+// jobView is one running background job of an actor.
 type jobView struct {
 	Name       string  `json:"name"`
 	AgeSeconds float64 `json:"age_seconds"`
-	// SilentSeconds is the time since its last progress. It is stuck from StuckAfterSeconds on, unless that is 0.
+	// SilentSeconds is the time since the job last reported progress. The job counts as stuck once that time reaches
+	// StuckAfterSeconds. If StuckAfterSeconds is 0, the job never counts as stuck.
 	SilentSeconds     float64 `json:"silent_seconds"`
 	StuckAfterSeconds float64 `json:"stuck_after_seconds"`
 	Stuck             bool    `json:"stuck"`
 }
 
-// jobSumsView is the sum over the jobs of one name in the actors of one kind.
+// jobSumsView has the totals of all jobs with the same name, over all actors of one kind.
 type jobSumsView struct {
 	Name    string `json:"name"`
 	Started uint64 `json:"started"`
 	Running int    `json:"running"`
 	Stuck   int    `json:"stuck"`
-	// AgeSeconds is that of the oldest running job.
+	// AgeSeconds is the age of the oldest running job.
 	AgeSeconds float64 `json:"age_seconds"`
 }
 
@@ -53,7 +55,8 @@ func (h *history) jobSums(sums []actors.JobSums) []jobSumsView {
 	return views
 }
 
-// conditionName tells the two causes of actors.Stuck apart. busySince is when the present turn began.
+// conditionName returns the name of a condition for the pages. For actors.Stuck it returns jobStuck if the cause is a
+// job and not the actor's current turn. busySince is when that turn began.
 func conditionName(c actors.Condition, busySince, now time.Time) string {
 	turn := actors.Stats{BusySince: busySince}
 	if c == actors.Stuck && turn.Condition(now) != actors.Stuck {

@@ -12,10 +12,11 @@ import (
 )
 
 const (
-	// A sample holds actorsPerKindMax actors of each kind. A view of all kinds shows actorsPerKindDefault of each.
+	// A sample holds up to actorsPerKindMax actors of each kind. By default, a view of all kinds shows up to
+	// actorsPerKindDefault actors of each kind.
 	actorsPerKindMax     = 64
 	actorsPerKindDefault = 8
-	// actorsShownMax is the default limit of all actors in a view.
+	// actorsShownMax is the default limit on the total number of actors in a view.
 	actorsShownMax = 1024
 )
 
@@ -42,7 +43,8 @@ func defaultTop(kind string) int {
 	return actorsPerKindDefault
 }
 
-// selectActors narrows a recent sample to one kind unless that is empty, top actors per kind and limit in total.
+// selectActors returns a filtered copy of a recent sample. The copy has at most top actors of each kind, and at most
+// limit actors in total. If kind is not empty, the copy has only that kind.
 func (p *Pages) selectActors(kind string, top, limit int) *actorsView {
 	all := p.actors.get(p.sampleActors)
 	v := *all
@@ -62,7 +64,8 @@ func (p *Pages) selectActors(kind string, top, limit int) *actorsView {
 	return &v
 }
 
-// writeText writes the health line, a table with a line for each lane, the jobs, the kinds shown in part, and the load.
+// writeText writes the plain-text form of /debug/actors. It has the health summary, a table with a line for each
+// mailbox lane, the running jobs, totals for the kinds whose actors are not all shown, and the gateway's load.
 func (v *actorsView) writeText(w io.Writer) {
 	_, _ = fmt.Fprintln(w, v.Health.Summary)
 	if len(v.ClusterProblems) > 0 {
@@ -109,7 +112,7 @@ func (v *actorsView) writeText(w io.Writer) {
 	}
 }
 
-// label is the actor's name, with its condition unless that is calm.
+// label returns the actor's name, followed by its condition unless the actor is calm.
 func (a *actorView) label() string {
 	if a.rank == actors.Calm {
 		return a.Name

@@ -11,9 +11,11 @@ import (
 )
 
 const (
-	// rateIntervalMax is the longest period over which a rate still says something about the present.
+	// rateIntervalMax is the longest interval between two samples from which rates are computed. A rate over a longer
+	// interval would not describe the current load.
 	rateIntervalMax = 30 * time.Second
-	// recentSpan is the least time between the two baselines of recent quantiles, which cover up to twice as much.
+	// recentSpan is the minimum time between the baselines history.older and history.newer. The "recent" quantiles
+	// therefore cover up to twice this time.
 	recentSpan = 30 * time.Second
 )
 
@@ -34,8 +36,9 @@ func (p *Pages) sampleActors() (*actorsView, time.Duration) {
 	return v, picture.Took
 }
 
-// history keeps earlier samples. Rates are taken since previous, and recent quantiles since older, which newer replaces
-// after recentSpan.
+// history keeps the counters of earlier samples. Rates are computed from the difference between current and previous.
+// The "recent" quantiles are computed from the difference between current and older. Once newer is recentSpan old, it
+// replaces older, and current replaces newer.
 type history struct{ current, previous, newer, older baseline }
 
 // baseline has the counters of one sample.
@@ -44,7 +47,7 @@ type baseline struct {
 	counters map[subject]*actors.Stats
 }
 
-// subject is an actor or a kind. The other field is empty.
+// subject identifies either one actor or one kind of actor. Only one of its fields is set.
 type subject struct{ actor, kind string }
 
 // next records a sample and returns the part of the view that is about actors.
@@ -84,7 +87,7 @@ func (h *history) next(picture *actors.Picture) *actorsView {
 	return v
 }
 
-// kind treats the sums of a kind as the counters of one actor.
+// kind returns the view of one kind of actor. It treats the kind's totals as if they were the counters of one actor.
 func (h *history) kind(k *actors.KindStats) kindView {
 	sums := &actors.Stats{Kind: k.Kind, Handled: k.Handled, Work: k.Work, BusySince: k.BusySince}
 	for _, l := range k.Lanes {
@@ -103,7 +106,8 @@ func (h *history) kind(k *actors.KindStats) kindView {
 
 func (h *history) actor(key subject, s *actors.Stats, condition actors.Condition) actorView {
 	h.current.counters[key] = s
-	previous, older := h.previous.counters[key], cmp.Or(h.older.counters[key], s) // s itself: nothing is recent
+	// Without an older baseline, compare s with itself, so that nothing counts as recent.
+	previous, older := h.previous.counters[key], cmp.Or(h.older.counters[key], s)
 	v := actorView{Name: s.Name, Kind: s.Kind, Component: componentOf(s.Kind), Fill: s.Fill(),
 		BusySeconds: h.age(s.BusySince), BusyWith: s.BusyWith, Handled: s.Handled, Turns: s.Turns,
 		Ticks: s.Ticks, Restarts: s.Restarts, Retiring: s.Retiring, Pinned: s.Pinned,
@@ -119,8 +123,9 @@ func (h *history) actor(key subject, s *actors.Stats, condition actors.Condition
 		if previous != nil {
 			lane.Overflowed = h.rate(overflow(laneAt(previous, i)), overflow(l))
 		}
-		// Recent overflow counts whatever the depth is now. Drops and resyncs are normal with a slow client, but a
-		// rejection is an error for its sender.
+		// An overflow since the previous sample worsens the condition, even if the queue has drained since. Drops and resyncs
+		// are normal with a slow client, so they count only as Strained. A rejection is an error for the sender, and counts
+		// as Full.
 		switch {
 		case lane.Overflowed == nil || *lane.Overflowed == 0:
 		case l.Rejected > 0:
@@ -134,7 +139,8 @@ func (h *history) actor(key subject, s *actors.Stats, condition actors.Condition
 	return v
 }
 
-// laneAt returns zeroes for a lane that an earlier actor of the same name lacked.
+// laneAt returns the statistics of lane i, or zeroes if s has no such lane. That happens if s is from an earlier actor
+// with the same name.
 func laneAt(s *actors.Stats, i int) actors.LaneStats {
 	if i >= len(s.Lanes) {
 		return actors.LaneStats{}
@@ -142,7 +148,7 @@ func laneAt(s *actors.Stats, i int) actors.LaneStats {
 	return s.Lanes[i]
 }
 
-// rate returns nil if the counter was reset.
+// rate returns a counter's increase per second since the previous sample, or nil if the counter was reset.
 func (h *history) rate(before, after uint64) *float64 {
 	if after < before {
 		return nil
@@ -165,7 +171,8 @@ func times(all, earlier actors.Histogram) timesView {
 		recent.Count(), recent.Quantile(0.5).Seconds(), recent.Quantile(0.99).Seconds()}
 }
 
-// componentOf returns the first path segment of a kind. The backend belongs to the store.
+// componentOf returns the component that a kind of actor belongs to, which is the first path segment of the kind. The
+// backend counts as part of the store.
 func componentOf(kind string) string {
 	first, _, _ := strings.Cut(kind, "/")
 	if first == "backend" {

@@ -10,14 +10,14 @@ import (
 
 // actorsView is one immutable sample of /debug/actors. proto.IntrospectPicture must have all its JSON fields.
 type actorsView struct {
-	// Health covers this member alone. ClusterProblems are those of /debug/cluster.
+	// Health covers only this member. ClusterProblems are the problems that /debug/cluster reports.
 	Health          health.Summary `json:"health"`
 	ClusterProblems []string       `json:"cluster_problems"`
 	Requests        requestsView   `json:"requests"`
-	// Time is when the sample was taken, PictureSeconds how long that took.
+	// Time is when the sample was taken, and PictureSeconds is how long taking it took.
 	Time           time.Time `json:"time"`
 	PictureSeconds float64   `json:"picture_seconds"`
-	// IntervalSeconds is the period that rates cover. Without a recent earlier sample it is 0, and they are null.
+	// IntervalSeconds is the period that the rates cover. Without a recent earlier sample it is 0, and the rates are null.
 	IntervalSeconds float64 `json:"interval_seconds"`
 	// RecentSeconds is the period that recent quantiles cover, 0 in the first sample.
 	RecentSeconds float64    `json:"recent_seconds"`
@@ -26,13 +26,13 @@ type actorsView struct {
 	Totals        totalsView `json:"totals"`
 	// Kinds are sorted by name.
 	Kinds []kindView `json:"kinds"`
-	// Actors has the worst few of each kind, the worst first.
+	// Actors has a few actors of each kind, namely those in the worst condition. The worst come first.
 	Actors []actorView `json:"actors"`
 	// Timeline is large, so its JSON is served only on request.
 	Timeline *timelineView `json:"-"`
 }
 
-// memberView says whose actors these are.
+// memberView identifies the member that the sample is from.
 type memberView struct {
 	ID        string `json:"id"`
 	ClusterID string `json:"cluster_id"`
@@ -45,7 +45,7 @@ type memberView struct {
 	Applied   uint64 `json:"applied_index"`
 }
 
-// Load is the use of the gateway's memory budget and limits.
+// Load is the current usage of the gateway's memory budget and of its limits.
 type Load struct {
 	Connections      int     `json:"connections"`
 	HalfOpen         int     `json:"half_open_connections"`
@@ -59,7 +59,7 @@ type Load struct {
 // Budget is the gateway's memory budget.
 type Budget []admission.Share
 
-// Limit is the use of one limit.
+// Limit is one of the gateway's limits. Open is the amount in use, and Bound is the maximum.
 type Limit struct {
 	Name  string `json:"name"`
 	Open  int64  `json:"open"`
@@ -72,12 +72,13 @@ type totalsView struct {
 	Full     int `json:"full"`
 	Stuck    int `json:"stuck"`
 	Strained int `json:"strained"`
-	// StuckJobs counts the stuck jobs of all actors. They do not count as Stuck.
+	// StuckJobs counts the stuck jobs of all actors. An actor with a stuck job is not counted in Stuck for that reason.
 	StuckJobs int `json:"stuck_jobs"`
 }
 
-// timesView is a distribution of durations, since the start and over the recent time, from powers of two: each quantile
-// is an upper bound, at most twice the true value.
+// timesView summarizes a distribution of durations, both since the start and over the last RecentSeconds. The quantiles
+// come from a histogram whose buckets are powers of two. So each quantile is an upper bound, and at most twice the true
+// value.
 type timesView struct {
 	Count       uint64  `json:"count"`
 	P50         float64 `json:"p50_seconds"`
@@ -87,7 +88,8 @@ type timesView struct {
 	RecentP99   float64 `json:"recent_p99_seconds"`
 }
 
-// laneView is one lane of one actor, or the sums of the lanes of a kind.
+// laneView describes one lane, or priority class, of an actor's mailbox. In a kindView it has that lane's totals over
+// all actors of the kind.
 type laneView struct {
 	Lane       string  `json:"lane"`
 	Policy     string  `json:"policy"`
@@ -105,7 +107,8 @@ type laneView struct {
 	Resynced  uint64 `json:"resynced"`
 	Whispered uint64 `json:"whispered"`
 	Aborted   uint64 `json:"aborted"`
-	// Overflowed is how many messages a second were rejected, dropped or replaced by a marker since the last sample.
+	// Overflowed is how many messages per second were rejected, dropped or replaced by a resync marker since the previous
+	// sample.
 	Overflowed *float64  `json:"overflowed_per_second"`
 	Wait       timesView `json:"wait"`
 }
@@ -114,9 +117,10 @@ type laneView struct {
 type actorView struct {
 	Name string `json:"name"`
 	Kind string `json:"kind"`
-	// Component is the part of the daemon that the actor belongs to. Its JSON name is promised.
+	// Component is the part of the daemon that the actor belongs to. The JSON name "room" must stay, for compatibility.
 	Component string `json:"room"`
-	// Condition is full, stuck, job stuck, strained or calm; full also when messages were refused since the last sample.
+	// Condition is "full", "stuck", "job stuck", "strained" or "calm". It is also "full" if the mailbox has rejected
+	// messages since the previous sample.
 	Condition   string     `json:"condition"`
 	Fill        float64    `json:"fill"`
 	BusySeconds float64    `json:"busy_seconds"`
@@ -137,8 +141,8 @@ type actorView struct {
 	rank actors.Condition
 }
 
-// kindView is the sum over the actors of one kind. Depth and bytes of its lanes are sums, bounds those of one mailbox,
-// and Fill that of the fullest.
+// kindView has the totals over all actors of one kind. In its Lanes, Depth and Bytes are sums over the actors, the
+// bounds apply to a single mailbox, and Fill is the value of the fullest mailbox.
 type kindView struct {
 	Kind      string `json:"kind"`
 	Component string `json:"room"`
@@ -146,7 +150,7 @@ type kindView struct {
 	Actors    int    `json:"actors"`
 	Busy      int    `json:"busy"`
 	Full      int    `json:"full"`
-	// BusySeconds and BusyWith are those of the oldest turn.
+	// BusySeconds and BusyWith describe the turn that has been running longest.
 	BusySeconds float64        `json:"busy_seconds"`
 	BusyWith    string         `json:"busy_with"`
 	Handled     uint64         `json:"handled"`
@@ -159,7 +163,7 @@ type kindView struct {
 	Jobs []jobSumsView `json:"jobs"`
 }
 
-// kindLaneView adds what waits in the fullest mailbox of the kind.
+// kindLaneView is a laneView for a kind. It adds the most messages and the most bytes that any one mailbox has queued.
 type kindLaneView struct {
 	laneView
 	DepthMax int   `json:"depth_max"`

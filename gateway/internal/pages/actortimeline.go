@@ -11,18 +11,19 @@ import (
 )
 
 const (
-	// stallMin is the wait or turn from which a kind counts as stalled. A running turn is called stuck at the same age.
+	// stallMin is the duration of a mailbox wait or of a turn from which a kind of actor counts as stalled. Package actors
+	// uses the same threshold to report a running turn as stuck.
 	stallMin       = time.Second
 	stallsShownMax = 4
 )
 
-// timelineView is the last ten minutes of every kind of actor.
+// timelineView shows the queue depths and delays of every kind of actor over the last ten minutes.
 type timelineView struct {
 	PeriodSeconds float64 `json:"period_seconds"`
-	// Stalls has the longest first, and Kinds the oldest period first.
+	// Stalls is sorted with the longest stall first. Kinds has the periods of each kind, oldest first.
 	Stalls []stallView             `json:"stalls"`
 	Kinds  map[string][]periodView `json:"kinds"`
-	// Pauses has the longest first.
+	// Pauses are the times at which the whole process did not run, longest first.
 	Pauses []pauseView `json:"pauses"`
 }
 
@@ -45,15 +46,17 @@ type periodView struct {
 	Turn  float64   `json:"turn_seconds"`
 }
 
-// delay counts a turn as a wait, because the messages that it handles wait for its end.
+// delay returns the period's longest mailbox wait or turn. A turn counts as a wait too, because the messages that are
+// handled in it wait for its end.
 func (p periodView) delay() float64 { return max(p.Wait, p.Turn) }
 
-// stallView is a run of periods with a delay of stallMin or more. Seconds and Depth are the greatest among them.
+// stallView is a series of consecutive periods in which a kind of actor had a delay of at least stallMin. Seconds and
+// Depth are the maximum delay and queue depth in those periods.
 type stallView struct {
 	Kind    string  `json:"kind"`
 	Seconds float64 `json:"seconds"`
 	Depth   int     `json:"depth"`
-	// lastSeen is the end of the last of those periods, or the present.
+	// lastSeen is the end of the stall's last period, or the current time if that period is still running.
 	lastSeen
 }
 
@@ -85,15 +88,15 @@ func viewTimeline(picture *actors.Picture) *timelineView {
 	return v
 }
 
-// Longest returns the stalls that the text and the HTML name.
+// Longest returns the longest few stalls, which the text and HTML pages show.
 func (v *timelineView) Longest() []stallView { return v.Stalls[:min(len(v.Stalls), stallsShownMax)] }
 
-// LongestPauses returns the pauses that the text and the HTML name.
+// LongestPauses returns the longest few process pauses, which the text and HTML pages show.
 func (v *timelineView) LongestPauses() []pauseView {
 	return v.Pauses[:min(len(v.Pauses), stallsShownMax)]
 }
 
-// Span names the time that the timeline covers. A stall before a restart is not in it.
+// Span returns a phrase for the time that the timeline covers. The timeline has nothing from before the last restart.
 func (v *timelineView) Span() string {
 	for _, periods := range v.Kinds {
 		if time.Duration(len(periods))*actors.PeriodLength >= 10*time.Minute {
@@ -103,7 +106,7 @@ func (v *timelineView) Span() string {
 	return "since this member started"
 }
 
-// When says when the stall or the pause was last seen.
+// When returns a phrase for the time at which the stall or the pause was last seen.
 func (s lastSeen) When() string {
 	if s.AgoSeconds == 0 {
 		return "just now"

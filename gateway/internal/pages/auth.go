@@ -22,9 +22,10 @@ import (
 )
 
 const (
-	// rootCheckInterval is how soon a running debug request notices that its caller is no longer root.
+	// rootCheckInterval is how often a running debug request checks that its caller still has the root role.
 	rootCheckInterval = time.Second
-	// rootCheckTimeout bounds the wait for a password check, or for the entry of a token.
+	// rootCheckTimeout limits one check for the root role. A check may wait for a password to be verified, or for this
+	// member to apply the login that issued a token.
 	rootCheckTimeout = 30 * time.Second
 )
 
@@ -38,20 +39,21 @@ type Guard interface {
 	RequireRootLogin(ctx context.Context, operation, name, password string) error
 	// Record writes to the audit log.
 	Record(audit.Record)
-	// RecordMaintenance audits a permitted request. login is its HTTP Basic user, if it has one.
+	// RecordMaintenance writes a permitted request to the audit log. login is the request's HTTP Basic user, or "".
 	RecordMaintenance(ctx context.Context, operation, login string)
 	// Denials returns each client's last denial, and the present policy.
 	Denials() ([]usage.Denial, *authactor.Policy)
 }
 
-// publicRoutes are the first path segments that need no root. The guard checks each call under /v3/.
+// publicRoutes are the first path segments of the routes that do not need the root role. Calls under /v3/ are checked
+// individually by package guard.
 var publicRoutes = []string{"health", "livez", "readyz", "metrics", "version", "v3"}
 
 // linkableRoutes are cheap and change nothing, so other sites may link to them.
 var linkableRoutes = []string{"/{$}", "/debug", "/debug/{$}", "/debug/cluster", "/debug/actors", "/debug/clients"}
 
-// IsEtcdDebugRoute reports whether etcd serves a debug route to anyone on its client port, where collectors rely on
-// that. None of them shows a key, a user or a password.
+// IsEtcdDebugRoute reports whether etcd serves this debug route on its client port without authentication. Monitoring
+// tools rely on that. None of these routes shows a key, a user or a password.
 func IsEtcdDebugRoute(route string) bool {
 	return route == "/debug/vars" || strings.HasPrefix(route, "/debug/pprof/")
 }
@@ -61,10 +63,11 @@ func (p *Pages) Restrict(mux *http.ServeMux) http.Handler {
 	return p.RestrictExcept(mux, func(string) bool { return false })
 }
 
-// RestrictExcept is Restrict with more routes that need no user. Other sites still cannot request them.
+// RestrictExcept is like Restrict, but the routes for which open returns true need no user either. While authentication
+// is enabled, cross-origin requests for those routes are still rejected.
 func (p *Pages) RestrictExcept(mux *http.ServeMux, open func(route string) bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, route := mux.Handler(r) // empty if there is none
+		_, route := mux.Handler(r) // route is "" if no pattern matches
 		first, _, _ := strings.Cut(strings.TrimPrefix(route, "/"), "/")
 		if route == "" || slices.Contains(publicRoutes, first) {
 			mux.ServeHTTP(w, r)
@@ -97,7 +100,8 @@ func (p *Pages) RestrictExcept(mux *http.ServeMux, open func(route string) bool)
 	})
 }
 
-// whilePermitted runs check now, and then periodically until stop is called. A later failure cancels the context.
+// whilePermitted runs check once, and returns its error if it fails. Otherwise it repeats check periodically until stop
+// is called, and cancels the returned context if check fails.
 func whilePermitted(parent context.Context, check func(context.Context) error) (
 	ctx context.Context, stop func(), err error) {
 	ctx, cancel := context.WithCancelCause(parent)
@@ -120,7 +124,8 @@ func whilePermitted(parent context.Context, check func(context.Context) error) (
 	return ctx, func() { cancel(nil) }, nil
 }
 
-// withCredentials puts the token and certificate of an HTTP request where a gRPC call has them.
+// withCredentials returns a context that carries an HTTP request's token and certificate in the same way as the context
+// of a gRPC call.
 func withCredentials(ctx context.Context, r *http.Request) context.Context {
 	if token := r.Header.Get("Authorization"); token != "" {
 		ctx = metadata.NewIncomingContext(ctx, metadata.Pairs(rpctypes.TokenFieldNameSwagger, token))
@@ -131,7 +136,8 @@ func withCredentials(ctx context.Context, r *http.Request) context.Context {
 	return ctx
 }
 
-// refuse answers a failed root check. A browser never gets 403, after which it would not ask for another user.
+// refuse responds to a request that has failed the check for the root role. A browser gets 401 instead of 403, because
+// after a 403 it would not prompt for another user.
 func (p *Pages) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	code := http.StatusServiceUnavailable
 	switch {

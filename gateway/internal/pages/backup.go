@@ -10,9 +10,10 @@ import (
 
 // Backup is the continuous backup of a member.
 type Backup interface {
-	// Report never waits.
+	// Report returns the current state of the backup. It never blocks.
 	Report() backuphealth.Report
-	// TakeBase returns once a base that began after the call is complete. The base goes on if ctx ends.
+	// TakeBase returns once a base backup that began after the call is complete. If ctx ends first, the base backup
+	// continues.
 	TakeBase(ctx context.Context) (backuphealth.Base, error)
 }
 

@@ -14,10 +14,12 @@ import (
 	"troupe/proto/bytesize"
 )
 
-// So few rows of each list are shown that all three fit one screen. JSON has more.
+// The rows shown of each list (clients, key prefixes and connections). They are few enough that all three lists fit on
+// one screen. The JSON form has more rows.
 const loadRowsInText, loadRowsInHTML = 4, 6
 
-// loadView is one immutable sample of who loads the member, with printable names.
+// loadView is one immutable sample of the member's load by client, connection and key prefix. Its names are escaped for
+// printing.
 type loadView struct {
 	Load usage.Report `json:"load"`
 }
@@ -48,17 +50,20 @@ func (p *Pages) sampleLoad() (*loadView, time.Duration) {
 	return &loadView{report}, time.Since(began)
 }
 
-// Load returns a recent sample of who loads this member, which the caller must not change.
+// Load returns a recent sample of this member's load by client, connection and key prefix. The caller must not change
+// it.
 func (p *Pages) Load() usage.Report { return p.load.get(p.sampleLoad).Load }
 
-// clusterLoadView is the sum over the members that have answered. Missing says why each of the others is left out.
+// clusterLoadView is the total load of the members that have responded. Missing has an explanation for each member that
+// is left out.
 type clusterLoadView struct {
 	loadView
 	Members []string `json:"members"`
 	Missing []string `json:"missing"`
 }
 
-// sampleClusterLoad reports no cost, because it mostly waits.
+// sampleClusterLoad adds up the load of all members. It returns a cost of 0 for the cache, because it spends most of
+// its time waiting for peers and not on the CPU.
 func (p *Pages) sampleClusterLoad() (*clusterLoadView, time.Duration) {
 	loads := []*clusterview.MemberLoad{{Name: clusterview.Name(p.self()), Report: p.Load()}}
 	if p.cluster != nil {
@@ -84,7 +89,7 @@ func (v *loadView) tables(rowsMax int) []loadTable {
 		v.table("connection", v.Load.Connections, rowsMax)}
 }
 
-// table formats the first rows, and what they leave of the total.
+// table formats the first rowsMax rows. If the remaining load is over 1 % of the total, it adds one row for that rest.
 func (v *loadView) table(title string, rows []usage.Row, rowsMax int) loadTable {
 	t, rest := loadTable{Title: title}, v.Load.Total
 	for _, r := range rows[:min(len(rows), rowsMax)] {
@@ -103,7 +108,7 @@ func (v *loadView) row(r usage.Row) loadRow {
 		WaitPerCall: formatSeconds(r.WaitPerCall())}
 }
 
-// formatSmallRate keeps a rare call from showing as none.
+// formatSmallRate formats a rate below 10 with one decimal, so that a rare call does not show as 0.
 func formatSmallRate(rate float64) string {
 	if rate > 0 && rate < 10 {
 		return strconv.FormatFloat(rate, 'f', 1, 64)

@@ -13,10 +13,12 @@ import (
 )
 
 const (
-	// clientsShownMax bounds the connections and the watch streams listed, clientWatchesShownMax the watches of each.
+	// clientsShownMax limits the connections and the watch streams that are listed. clientWatchesShownMax limits the
+	// watches that are listed for each stream.
 	clientsShownMax       = 200
 	clientWatchesShownMax = 10
-	// inspectTimeout bounds the wait for the watch streams. After it, the page shows the rest.
+	// inspectTimeout limits the wait for the watch streams to describe themselves. After a timeout, the page still shows
+	// its other sections.
 	inspectTimeout = 5 * time.Second
 )
 
@@ -35,10 +37,10 @@ type clientsView struct {
 	leads, authEnabled bool
 }
 
-// AuthEnabled reports whether there can be denials.
+// AuthEnabled reports whether authentication is enabled, and so whether the page has a section on denials.
 func (v *clientsView) AuthEnabled() bool { return v.authEnabled }
 
-// Leads reports whether the member was the leader, which alone knows of overdue leases.
+// Leads reports whether the member was the leader when the sample was taken. Only the leader tracks overdue leases.
 func (v *clientsView) Leads() bool { return v.leads }
 
 type connectionsShown struct {
@@ -47,7 +49,7 @@ type connectionsShown struct {
 	Shown    []Client `json:"shown"`
 }
 
-// Client is one connection. Leases are some of those that the client has renewed on it.
+// Client describes one client connection. Leases lists some of the leases that were renewed over the connection.
 type Client struct {
 	ID          uint64   `json:"id"`
 	Remote      string   `json:"remote"`
@@ -74,7 +76,7 @@ type clientStreamView struct {
 	QueuedBytes int64             `json:"queued_bytes"`
 	Resyncs     uint64            `json:"resyncs"`
 	Shown       []clientWatchView `json:"shown"`
-	// StalledSeconds is for how long the client has taken no response, or 0 if it reads.
+	// StalledSeconds is how long the client has not read any response, or 0 if the client is reading.
 	StalledSeconds float64 `json:"stalled_seconds"`
 }
 
@@ -98,8 +100,9 @@ func (v clientStreamView) Stall() string {
 		cmp.Or(v.Remote, "a client"), v.Stream, formatSeconds(v.StalledSeconds), v.Behind())
 }
 
-// clientWatchView is one watch. Behind counts the revisions from the first one that it has not been sent, and Reading
-// says that those come from the history. If Behind is 0, an old Next only means that its range is quiet.
+// clientWatchView describes one watch. Behind is the number of revisions from the first unsent revision up to the
+// current one. Reading is set if the watch is catching up from the store's history. If Behind is 0, a low Next only
+// means that no key in the watched range has changed since.
 type clientWatchView struct {
 	ID       int64  `json:"id"`
 	Range    string `json:"range"`
@@ -109,7 +112,7 @@ type clientWatchView struct {
 	KeyBytes int    `json:"key_bytes"`
 }
 
-// leasesShown has only the count on a member that does not lead.
+// leasesShown summarizes the leases. On a member that is not the leader, only Leases is set.
 type leasesShown struct {
 	Leases               int     `json:"leases"`
 	Overdue              int     `json:"overdue"`
@@ -121,7 +124,7 @@ type leasesShown struct {
 
 func (p *Pages) serveClients(w http.ResponseWriter, r *http.Request) {
 	load := p.load.get(p.sampleLoad)
-	if r.URL.Query().Get("only") == "load" { // for those who poll: it does not wait for the watch streams
+	if r.URL.Query().Get("only") == "load" { // for pollers, which should not wait for the watch streams
 		writeJSON(w, load)
 		return
 	}

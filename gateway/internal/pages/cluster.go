@@ -24,7 +24,7 @@ func (p *Pages) clusterHealth() clusterview.Health {
 	return h
 }
 
-// serveCluster shows all members as this one sees them.
+// serveCluster serves /debug/cluster, which shows all members from this member's point of view.
 func (p *Pages) serveCluster(w http.ResponseWriter, r *http.Request) {
 	if p.cluster == nil {
 		http.Error(w, "this server has no peer client", http.StatusNotImplemented)
@@ -78,7 +78,7 @@ func orUnknown[T string | proto.Index](value *T) string {
 	return fmt.Sprint(*value)
 }
 
-// alarmList is empty if the alarms are unknown.
+// alarmList formats a member's alarms. It returns "none" for an empty list, and "" for nil, which means unknown.
 func alarmList(alarms []string) string {
 	if alarms == nil {
 		return ""

@@ -12,16 +12,17 @@ import (
 	"troupe/proto"
 )
 
-// remedy is what would end a denial. It is never empty: where no command helps, a note says why.
+// remedy tells an administrator how to allow a call that was denied. It is never empty: if no command would help, Notes
+// explains why.
 type remedy struct {
-	// Allowed says that the user has since got all that the call lacked.
+	// Allowed is set if the user has since been granted every permission that the call lacked.
 	Allowed bool `json:"allowed_since"`
-	// Commands work as they are, in this order.
+	// Commands are troupectl command lines that can be run unchanged, in this order.
 	Commands []string `json:"commands"`
 	Notes    []string `json:"notes"`
 }
 
-// The notes contain nothing that a client has chosen.
+// The texts for remedy.Notes. They are constants, so they contain nothing that a client could choose.
 const (
 	noteAnonymous = "No grant helps a client without a user. Give it a name and a password, or a certificate."
 	noteNoUser    = "This user was deleted, or never added. If it should have access, add it with " +
@@ -37,7 +38,8 @@ const (
 		"lease, so it needs the whole prefix."
 )
 
-// remedyFor never proposes the root role, or adding a user, who may have been deleted on purpose.
+// remedyFor returns the remedy for a denial under the current policy p. Its commands never grant the root role. They
+// never add a user either, because the user may have been deleted on purpose.
 func remedyFor(d usage.Denial, p *authactor.Policy) remedy {
 	r := remedy{Commands: []string{}, Notes: []string{}}
 	switch {
@@ -71,7 +73,8 @@ func allowedSince(d usage.Denial, p *authactor.Policy) bool {
 
 func isCut(n authactor.Need) bool { return max(len(n.Key), len(n.End)) == usage.DeniedBytesMax }
 
-// isMet is true for a key that was cut only if the user has every key that begins like it.
+// isMet reports whether the user now has the permission n. If n's key was truncated when the denial was recorded, the
+// user must have the permission for every key that begins with the truncated key.
 func isMet(user string, n authactor.Need, p *authactor.Policy) bool {
 	if isCut(n) {
 		last := n.Key
@@ -122,7 +125,7 @@ func (r *remedy) addGrants(d usage.Denial, p *authactor.Policy) {
 	}
 }
 
-// grantOf returns the command that grants a range, and its last arguments.
+// grantOf returns the troupectl subcommand that grants access to a range, and the keys that end its command line.
 func grantOf(n authactor.Need) (verb string, keys []string) {
 	const grant = "role grant-permission"
 	switch shapeOf(n) {
@@ -143,7 +146,8 @@ func isTypable(word string) bool { return word == "" || printable([]byte(word)) 
 
 var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 
-// commandOf makes a command line for a POSIX shell. Clients choose the words, which must be typable.
+// commandOf returns a troupectl command line that is quoted for a POSIX shell. The words come from clients, and must
+// have passed isTypable.
 func commandOf(verb string, words ...string) string {
 	command := []string{"troupectl", verb}
 	if slices.ContainsFunc(words, func(word string) bool { return strings.HasPrefix(word, "-") }) {

@@ -14,7 +14,7 @@ import (
 	"troupe/gateway/internal/usage"
 )
 
-// denialsInText is how many denials the text and the HTML page show. JSON has all.
+// denialsInText is how many denials the text and HTML pages show. The JSON form has all denials.
 const denialsInText = 20
 
 // denialView is a client's last denial on this member.
@@ -30,7 +30,8 @@ type denialView struct {
 
 type denialsShown []denialView
 
-// viewDenials is not part of a shared sample, which could outlast `auth disable`.
+// viewDenials returns each client's last denial. It runs for every request and is not cached with the other samples,
+// because a cached list would still be shown after `auth disable`, when anybody may read the page.
 func (p *Pages) viewDenials() (_ denialsShown, authEnabled bool) {
 	denials, policy := p.cfg.Guard.Denials()
 	views := denialsShown{}
@@ -62,7 +63,7 @@ func reasonOf(d usage.Denial, p *authactor.Policy) string {
 	return "needs " + strings.Join(needs, ", ")
 }
 
-// rangeShape is how a grant names a range.
+// rangeShape classifies a key range by how `role grant-permission` would specify it.
 type rangeShape int
 
 const (
@@ -71,7 +72,7 @@ const (
 	shapeFromKey
 	shapePrefix
 	shapeInterval
-	// shapeEmpty has an end that is not after its beginning.
+	// shapeEmpty is a range whose end is not greater than its start.
 	shapeEmpty
 )
 
@@ -85,13 +86,14 @@ func shapeOf(n authactor.Need) rangeShape {
 		return shapeFromKey
 	case end == clientv3.GetPrefixRangeEnd(key):
 		return shapePrefix
-	case end > key || isCut(n): // the two may differ only behind the cut
+	case end > key || isCut(n): // truncated keys may differ only in the part that was cut off
 		return shapeInterval
 	}
 	return shapeEmpty
 }
 
-// describeRange quotes every key, so that no key reads like a prefix, or like a part of the sentence.
+// describeRange describes a key range in words. It quotes every key, so that a key cannot be mistaken for a prefix or
+// for a part of the sentence.
 func describeRange(n authactor.Need) string {
 	switch shapeOf(n) {
 	case shapeKey:
@@ -114,10 +116,10 @@ func quoteKey(key []byte) string {
 	return strconv.Quote(string(key))
 }
 
-// Newest returns those that the text and the HTML page show.
+// Newest returns the most recent denials, which the text and HTML pages show.
 func (s denialsShown) Newest() denialsShown { return s[:min(len(s), denialsInText)] }
 
-// Call says what was denied, when, and from where.
+// Call describes the denied call: its operation, remote address and age, and the client's total number of denials.
 func (v denialView) Call() string {
 	ago := time.Duration(v.AgeSeconds * float64(time.Second)).Round(time.Second)
 	return fmt.Sprintf("%s from %s, %s ago, %d in all", v.Operation, cmp.Or(v.Remote, "this machine"), ago, v.Count)

@@ -14,10 +14,10 @@ import (
 	"troupe/proto/bytesize"
 )
 
-// keyBytesShownMax is the length at which a key is cut.
+// keyBytesShownMax is the length at which a key is truncated for display.
 const keyBytesShownMax = 128
 
-// formatSeconds rounds a duration for display. Zero is a dash.
+// formatSeconds rounds a duration for display. It returns "-" for zero.
 func formatSeconds(seconds float64) string {
 	if seconds <= 0 {
 		return "-"
@@ -36,7 +36,8 @@ func formatSeconds(seconds float64) string {
 	return d.String()
 }
 
-// formatBriefly rounds a duration to the few digits that can be compared at a glance. Zero is a dash.
+// formatBriefly formats a duration with few digits, so that durations can be compared at a glance. It returns "-" for
+// zero.
 func formatBriefly(seconds float64) string {
 	switch {
 	case seconds <= 0:
@@ -49,7 +50,7 @@ func formatBriefly(seconds float64) string {
 	return strconv.FormatFloat(seconds, 'f', 1, 64) + " s"
 }
 
-// formatRate returns a dash for an unknown rate.
+// formatRate formats a rate as a whole number. It returns "-" for nil, which means unknown.
 func formatRate(rate *float64) string {
 	if rate == nil {
 		return "-"
@@ -57,7 +58,7 @@ func formatRate(rate *float64) string {
 	return strconv.FormatFloat(*rate, 'f', 0, 64)
 }
 
-// quotaSuffix follows the size of a database.
+// quotaSuffix returns the text about the quota that is printed after a database's size.
 func quotaSuffix(quota int64) string {
 	if quota < 0 {
 		return ", no quota"

@@ -18,14 +18,16 @@ import (
 
 const (
 	serviceIntrospect = "troupe.introspect.v1.Introspect"
-	// introspectIntervalMin is the shortest interval of Watch. It exceeds the lifetime of a cheap sample.
+	// introspectIntervalMin is the shortest interval between two messages of Introspect.Watch. It is longer than
+	// sampleLifetimeMin, so each message has a new sample as long as sampling is cheap.
 	introspectIntervalMin = sampleLifetimeMin + 100*time.Millisecond
-	// introspectStreamsMax bounds the Watch calls: enough for some dashboards.
+	// introspectStreamsMax limits the concurrent calls of Introspect.Watch. It is enough for several dashboards.
 	introspectStreamsMax = 64
 )
 
-// RegisterIntrospect adds the service of proto/introspect.proto. It answers even while the member starts or drains, and
-// is not counted in etcd's grpc_server_* metrics. Closing end ends its streams.
+// RegisterIntrospect registers the gRPC service of proto/introspect.proto. The service responds even while the member
+// is starting or draining, and its calls are not counted in etcd's grpc_server_* metrics. Closing the channel end
+// terminates the service's Watch streams.
 func (p *Pages) RegisterIntrospect(server *grpc.Server, end <-chan struct{}) {
 	watch := p.rootMethod("Watch", func(ctx context.Context, stream grpc.ServerStream) error {
 		return p.introspectWatch(ctx, stream, end)
@@ -36,7 +38,8 @@ func (p *Pages) RegisterIntrospect(server *grpc.Server, end <-chan struct{}) {
 			watch}}, nil)
 }
 
-// rootMethod describes a method that runs for as long as its caller is root.
+// rootMethod returns the descriptor of a gRPC method that needs the root role. The context of run is canceled if the
+// caller loses that role during the call.
 func (p *Pages) rootMethod(name string, run func(context.Context, grpc.ServerStream) error) grpc.StreamDesc {
 	operation := "Introspect." + name
 	return grpc.StreamDesc{StreamName: name, Handler: func(_ any, stream grpc.ServerStream) (err error) {
@@ -63,7 +66,8 @@ func (p *Pages) introspectGet(ctx context.Context, stream grpc.ServerStream) err
 	return p.sendActors(ctx, stream, in)
 }
 
-// introspectWatch sends each sample before it takes the next, so a client that does not read holds only one.
+// introspectWatch streams samples of the actors. It sends each sample before it takes the next, so a client that does
+// not read keeps only one sample in memory.
 func (p *Pages) introspectWatch(ctx context.Context, stream grpc.ServerStream, end <-chan struct{}) error {
 	defer p.streams.Add(-1)
 	if p.streams.Add(1) > introspectStreamsMax {
@@ -92,12 +96,13 @@ func (p *Pages) introspectWatch(ctx context.Context, stream grpc.ServerStream, e
 	}
 }
 
-// sendActors makes the message from the JSON form, so the two cannot differ.
+// sendActors sends one sample of the actors. It builds the protobuf message from the page's JSON form, so that the two
+// forms cannot differ.
 func (p *Pages) sendActors(ctx context.Context, stream grpc.ServerStream, in *proto.IntrospectRequest) error {
 	top := cmp.Or(max(int(in.GetTop()), 0), defaultTop(in.GetKind()))
 	text, err := json.Marshal(p.selectActors(in.GetKind(), top, actorsShownMax))
 	out := new(proto.IntrospectPicture)
-	// The caller may have lost root while its request was awaited.
+	// Check ctx too: the caller may have lost the root role while the handler waited for the request message.
 	if err := cmp.Or(err, protojson.Unmarshal(text, out), ctx.Err()); err != nil {
 		return err
 	}

@@ -45,8 +45,8 @@ type keyspaceView struct {
 	query storeactor.KeyspaceQuery
 }
 
-// useView has the prefix twice: as it is printed, which is ambiguous when it has escapes or quotes in it, and its
-// bytes, which encoding/json writes as base64.
+// useView is the space that the keys with one prefix use. Prefix is the prefix as printed, which is ambiguous if it
+// contains escapes or quotes. Raw has the exact bytes, which encoding/json writes as base64.
 type useView struct {
 	Prefix    string `json:"prefix"`
 	Raw       []byte `json:"prefix_base64"`
@@ -100,7 +100,8 @@ func parseKeyspaceQuery(query url.Values) (q storeactor.KeyspaceQuery, err error
 	return q, err
 }
 
-// scan runs one query at a time, so that all together use a quarter of a core. Zeroes in the query mean the defaults.
+// scan runs a keyspace query. Only one scan runs at a time, so that all queries together use at most a quarter of a
+// core. A Depth or Top of 0 selects the default.
 func (p *Pages) scan(ctx context.Context, q storeactor.KeyspaceQuery) (*keyspaceView, error) {
 	defer p.scans.Add(-1)
 	if p.scans.Add(1) > 1+keyspaceWaitersMax {
@@ -140,7 +141,8 @@ func viewUse(u storeactor.PrefixUse) useView {
 	return v
 }
 
-// keyspaceRow is a row of the text and HTML tables. Label is set if it has no prefix, and Link if it can be split.
+// keyspaceRow is a row of the text and HTML tables. Label is set for a row that has no prefix to show. Link is set if a
+// further scan can split the row's prefix into smaller rows.
 type keyspaceRow struct {
 	Use         useView
 	Percent     float64
@@ -159,7 +161,7 @@ func (v *keyspaceView) Rows() (rows []keyspaceRow) {
 			r.Label = "keys without a /"
 		}
 		switch within := v.query.Within; {
-		case v.query.Flat && len(u.Raw) <= len(within): // one key, or keys that differ only after the cut
+		case v.query.Flat && len(u.Raw) <= len(within): // one key, or keys that are equal when truncated
 		case v.query.Flat, v.isFlat(u):
 			r.Link = v.link(u.Raw, 0, true)
 		default:
@@ -173,12 +175,13 @@ func (v *keyspaceView) Rows() (rows []keyspaceRow) {
 	return rows
 }
 
-// isFlat reports whether a scan by segments found no '/' after the prefix, so that a deeper one would not split it.
+// isFlat reports whether a scan by path segments found no '/' after u's prefix. A deeper scan would not split such a
+// prefix.
 func (v *keyspaceView) isFlat(u useView) bool {
 	return !v.query.Flat && !u.Cut && partsOf(u.Raw) < v.query.Depth
 }
 
-// Flat reports whether the scan split keys by words.
+// Flat reports whether the scan grouped keys by words instead of by path segments.
 func (v *keyspaceView) Flat() bool { return v.query.Flat }
 
 // Within returns the prefix that the scan was limited to.
@@ -203,8 +206,8 @@ func (v *keyspaceView) WhyEmpty() string {
 // Open returns the relative URL of the level below a prefix.
 func (v *keyspaceView) Open(within []byte) string { return v.link(within, 0, false) }
 
-// Link returns the relative URL of this scan, step levels deeper. It is "" beyond the limits of the depth, and for a
-// depth that does not split the prefix.
+// Link returns the relative URL of the same scan with its depth changed by step. It returns "" if the new depth is over
+// the maximum, or too shallow to split the scanned prefix.
 func (v *keyspaceView) Link(step int) string {
 	q := v.query
 	switch depth := q.Depth + step; {
@@ -217,7 +220,8 @@ func (v *keyspaceView) Link(step int) string {
 	}
 }
 
-// Up returns the relative URL of the level that the scanned prefix is a row of, or "" if that is the top.
+// Up returns the relative URL of the scan one level up, in which the scanned prefix is a row. It returns "" if that
+// level is the top level.
 func (v *keyspaceView) Up() string {
 	within := bytes.TrimSuffix(v.query.Within, []byte("/"))
 	if end := bytes.LastIndexByte(within, '/'); end > 0 {
@@ -226,7 +230,7 @@ func (v *keyspaceView) Up() string {
 	return ""
 }
 
-// link leaves out a depth of 0.
+// link returns the relative URL of a scan. A depth of 0 is left out of the URL, which selects the default depth.
 func (v *keyspaceView) link(within []byte, depth int, flat bool) string {
 	link := fmt.Sprintf("?top=%d&within_base64=%s", v.query.Top, base64.RawURLEncoding.EncodeToString(within))
 	if depth > 0 {
@@ -238,7 +242,7 @@ func (v *keyspaceView) link(within []byte, depth int, flat bool) string {
 	return link
 }
 
-// partsOf counts the path segments that a prefix completes.
+// partsOf returns the number of complete path segments in a prefix. A segment is complete if a '/' follows it.
 func partsOf(prefix []byte) int {
 	return bytes.Count(bytes.TrimPrefix(prefix, []byte("/")), []byte("/"))
 }

@@ -6,7 +6,7 @@ import (
 	"troupe/storeactor"
 )
 
-// keyView is what one key takes. Like a useView it has the key as printed and as bytes.
+// keyView is the space that one key uses. Key is the key as printed, and Raw has its exact bytes.
 type keyView struct {
 	Key       string `json:"key"`
 	Raw       []byte `json:"key_base64"`
@@ -25,7 +25,7 @@ func viewKeys(keys []storeactor.PrefixUse) []keyView {
 	return views
 }
 
-// Live is the size of the key's current version, as shown.
+// Live returns the formatted size of the key's current version, or "deleted".
 func (k keyView) Live() string {
 	if k.LiveBytes == 0 {
 		return "deleted"
@@ -57,7 +57,7 @@ func (v *keyspaceView) KeyLists() (lists []keyList) {
 	return lists
 }
 
-// quotaView is the quota of a prefix. UsedBytes is valid if Known.
+// quotaView is the quota of a key prefix and its usage. UsedBytes is valid only if Known is set.
 type quotaView struct {
 	Prefix     string `json:"prefix"`
 	LimitBytes int64  `json:"limit_bytes"`
@@ -79,7 +79,7 @@ func (q quotaView) Raw() []byte { return []byte(q.Prefix) }
 // Percent is how full the quota is. It may be above 100.
 func (q quotaView) Percent() float64 { return 100 * float64(q.UsedBytes) / float64(q.LimitBytes) }
 
-// NearlyFull is the condition of the alert TroupePrefixQuotaNearlyFull.
+// NearlyFull reports whether the usage is above the threshold of the alert TroupePrefixQuotaNearlyFull.
 func (q quotaView) NearlyFull() bool { return q.Percent() > 80 }
 
 func quotaMessages(quotas []quotaView) (messages []*proto.KeyspaceQuota) {

@@ -67,7 +67,7 @@ func (v *keyspaceView) writePrefixes(w io.Writer) {
 	_ = table.Flush()
 }
 
-// keyspaceTable begins a table of numbers after an empty line.
+// keyspaceTable writes an empty line and the header of a right-aligned table, and returns the table's writer.
 func keyspaceTable(w io.Writer, header string) *tabwriter.Writer {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	_, _ = fmt.Fprintf(table, "\n%s\n", header)

@@ -18,7 +18,8 @@ type LogLevel interface {
 // logLevelBytesMax bounds the body of a PUT.
 const logLevelBytesMax = 64
 
-// serveLogLevel returns the level. A PUT first sets it to the name in the body.
+// serveLogLevel returns the handler of /debug/loglevel, which responds with the current log level. If changeable is
+// set, a PUT first sets the level to the name in the request body.
 func (p *Pages) serveLogLevel(changeable bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		switch {
@@ -42,7 +43,8 @@ func (p *Pages) serveLogLevel(changeable bool) http.HandlerFunc {
 
 func (p *Pages) setLogLevel(w http.ResponseWriter, r *http.Request) error {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, logLevelBytesMax))
-	if err := cmp.Or(err, context.Cause(r.Context())); err != nil { // the caller may have lost root meanwhile
+	// Check the context too: the caller may have lost the root role while the body was being read.
+	if err := cmp.Or(err, context.Cause(r.Context())); err != nil {
 		return err
 	}
 	before := p.cfg.LogLevel.Level()

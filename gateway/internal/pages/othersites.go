@@ -10,20 +10,23 @@ import (
 	"strings"
 )
 
-// A browser lends its place in the network to every page that it shows. etcd only tells it which pages may read the
-// response, and by default all may. Even with --cors, any page can write, because a browser sends a simple POST without
-// asking first. So a member refuses:
+// Any web page that an operator opens can make the browser send requests to hosts in the operator's network. etcd's
+// CORS headers only tell the browser which pages may read a response, and by default all pages may. Even with --cors,
+// any page can write to etcd, because a browser sends a simple POST without a preflight request. So a troupe member
+// rejects:
+//   - A request that can write, if it comes from a page that is neither the member's own nor allowed by --cors.
+//   - A browser's request that reaches a loopback address under a host name other than localhost. A site that has
+//     pointed its own domain at that address (DNS rebinding) would pass for the member's own page. On other addresses
+//     the member cannot tell which names are its own, unless --host-whitelist lists them.
 //
-//   - a request that can write, if it comes from a page that is neither the member's own nor allowed;
-//   - a browser that reaches a loopback address under a name other than localhost. A page that has pointed its own name
-//     there passes for the member's own. At any other address only --host-whitelist can tell the member's names.
-//
-// Programs send no Origin, or that of the member, so they may use any name.
+// Programs other than browsers send no Origin, or the member's own origin, so they may use any host name.
 
-// dataPaths begin the routes that reach keys. Monitors that pose as browsers need only the others.
+// dataPaths are the prefixes of the routes that give access to keys. Only these routes are checked for DNS rebinding,
+// because monitoring tools that identify as browsers need the other routes.
 var dataPaths = []string{"/v3", "/debug", "/backup"}
 
-// refuseOtherSite returns the text of the refusal, or "". host is the request's, without the port.
+// refuseOtherSite returns the error text for a request from another web site, or "" if the request is allowed. host is
+// the request's Host header without the port.
 func (a Access) refuseOtherSite(r *http.Request, host string) string {
 	origin := r.Header.Get("Origin")
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions
@@ -45,8 +48,9 @@ func mayBeRebound(r *http.Request, host string) bool {
 		slices.ContainsFunc(dataPaths, func(prefix string) bool { return strings.HasPrefix(r.URL.Path, prefix) })
 }
 
-// comesFromBrowser does not rely on the User-Agent alone, which Firefox lets a page replace. PowerShell's begins
-// like a browser's, and so do those of other programs. But every browser sends an Origin with a POST.
+// comesFromBrowser reports whether a request seems to come from a web browser. The User-Agent alone is not reliable.
+// Firefox lets a page replace it, and PowerShell and other programs send one that begins like a browser's. So other
+// headers count too. In particular, every browser sends an Origin with a POST.
 func comesFromBrowser(r *http.Request) bool {
 	if r.Method == http.MethodPost && r.Header["Origin"] == nil {
 		return false

@@ -26,9 +26,9 @@ import (
 // Member is the member that the pages describe.
 type Member interface {
 	health.Member
-	// Actors returns the sums per kind of actor, and at most perKind actors of each.
+	// Actors returns the totals for each kind of actor, and the statistics of at most perKind actors of each kind.
 	Actors(perKind int) *actors.Picture
-	// Load returns the use of the gateway's limits.
+	// Load returns the current usage of the gateway's limits.
 	Load() Load
 	// Clients lists at most limit connections, the busiest first.
 	Clients(limit int) []Client
@@ -38,13 +38,13 @@ type Member interface {
 	WatchStreams(ctx context.Context, streamsMax, watchesMax int) ([]proto.StreamInfo, error)
 	// WatchConnections maps the number of every open watch stream to its connection, which may be nil.
 	WatchConnections() map[uint64]*conn.Conn
-	// Leases never waits.
+	// Leases returns the lease statistics. It never blocks.
 	Leases() leaseactor.Inspection
 	// Keyspace scans the keys.
 	Keyspace(ctx context.Context, q storeactor.KeyspaceQuery) (storeactor.Keyspace, error)
 }
 
-// Config is what the pages need of the server.
+// Config connects the pages to the server.
 type Config struct {
 	ID        proto.MemberID
 	ClusterID proto.ClusterID
@@ -53,7 +53,8 @@ type Config struct {
 	Guard     Guard
 	Registry  *prometheus.Registry
 	Log       zerolog.Logger
-	// RequestTimeout bounds a probe, which must not fail where a client's read would succeed.
+	// RequestTimeout limits the duration of a health probe. A probe gets as much time as a client's read, so that it does
+	// not fail while such reads succeed.
 	RequestTimeout time.Duration
 	// Peers and Reporter are optional, but /debug/cluster needs both.
 	Peers    *peerapi.Client
@@ -76,15 +77,16 @@ type Pages struct {
 	load        cache[loadView]
 	clusterLoad cache[clusterLoadView]
 	actors      cache[actorsView]
-	// history and requests are of earlier samples, and guarded by the lock of actors.
+	// history and requests have the counters of earlier samples. They are guarded by actors.mu.
 	history  history
 	requests telemetry.RequestCounts
 
 	scanning       chan struct{} // holds a token while a keyspace scan runs
-	scans, streams atomic.Int64  // running and queued scans; Introspect.Watch calls
+	scans, streams atomic.Int64  // the number of running and queued scans, and of Introspect.Watch calls
 }
 
-// New registers the metrics of the probes. Work that several viewers share ends with ctx, not with their requests.
+// New returns the pages, and registers the metrics of the health probes. Sampling that several viewers share runs until
+// ctx ends, and is not canceled with any viewer's request.
 func New(ctx context.Context, cfg Config) *Pages {
 	p := &Pages{cfg: cfg, lifetime: ctx, probes: health.Routes(cfg.Member, cfg.RequestTimeout, cfg.Registry, cfg.Log),
 		scanning: make(chan struct{}, 1)}
@@ -96,14 +98,14 @@ func New(ctx context.Context, cfg Config) *Pages {
 	return p
 }
 
-// self returns this member's entry in the membership. Until there is one, it has only the ID.
+// self returns this member's entry in the member list. If there is no such entry yet, the result has only the ID.
 func (p *Pages) self() *proto.Member {
 	members := cmp.Or(p.cfg.Member.State().Membership, new(proto.Membership))
 	return cmp.Or(members.Member(p.cfg.ID), &proto.Member{ID: p.cfg.ID})
 }
 
-// A sample is reused for sampleLifetimeFactor times as long as it took, and at least for sampleLifetimeMin. So sampling
-// uses at most 5 % of a core, whatever the number of viewers.
+// A sample is cached for sampleLifetimeFactor times as long as it took to compute, and at least for sampleLifetimeMin.
+// So sampling uses at most 5 % of a core, however many viewers there are.
 const (
 	sampleLifetimeMin    = 400 * time.Millisecond
 	sampleLifetimeFactor = 19

@@ -16,7 +16,8 @@ import (
 	"troupe/proto/bytesize"
 )
 
-// Each page is one response with its style and script: whoever debugs a member may have no internet access.
+// files has the HTML templates. Each page includes its style and script in a single response, because whoever debugs a
+// member may have no internet access.
 //
 //go:embed html
 var files embed.FS
@@ -56,7 +57,8 @@ func writeJSON(w http.ResponseWriter, v view) {
 
 func isBrowser(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept"), "text/html") }
 
-// renderHTML writes a page that may load nothing and run only its own script. The template escapes all names.
+// renderHTML writes a view as HTML. The Content-Security-Policy lets the page run only its own script, and load nothing
+// from other sites. The template escapes all names.
 func (p *Pages) renderHTML(w http.ResponseWriter, title string, v view) {
 	nonce, alert := rand.Text(), ""
 	if page, ok := v.(*actorsView); ok {

@@ -12,13 +12,13 @@ import (
 type requestsView struct {
 	// Rate is null without a recent earlier sample.
 	Rate *float64 `json:"per_second"`
-	// P50 and P99 are bounds of the histogram's buckets, or 0 if no request ended. Above the last bucket they are twice
-	// its bound.
+	// P50 and P99 are latency quantiles, rounded up to the bound of a histogram bucket. They are 0 if no request has
+	// ended. A quantile above the last bucket is reported as twice that bucket's bound.
 	P50 float64 `json:"p50_seconds"`
 	P99 float64 `json:"p99_seconds"`
 }
 
-// viewRequests compares two counts that were taken so many seconds apart.
+// viewRequests computes the request rate and latency from two histogram readings that were taken seconds apart.
 func viewRequests(before, after telemetry.RequestCounts, seconds float64) requestsView {
 	if seconds <= 0 {
 		return requestsView{}

@@ -20,7 +20,7 @@ func (p *Pages) RegisterMetrics(mux *http.ServeMux) {
 	}
 }
 
-// buffered joins the small writes of a long response. net/http would make a system call for each 4 KiB.
+// buffered combines the small writes of a long response. net/http would otherwise make a system call for every 4 KiB.
 func buffered(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body := bufio.NewWriterSize(w, 64<<10)
@@ -65,7 +65,8 @@ func (p *Pages) RegisterDebug(mux *http.ServeMux, debugPort bool) {
 	}
 }
 
-// LeadBrowsers sends a browser from / to the cluster page, which then asks for any password. All else goes to next.
+// LeadBrowsers redirects a browser from / to /debug/cluster, which prompts for a password if one is needed. All other
+// requests go to next.
 func LeadBrowsers(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/" && r.Method == http.MethodGet && isBrowser(r) {
@@ -76,7 +77,7 @@ func LeadBrowsers(next http.Handler) http.Handler {
 	})
 }
 
-// only refuses other methods as etcd does.
+// only returns a handler that rejects every HTTP method except the given one, with the same response as etcd.
 func only(method string, next http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != method {

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// serveVars is expvar's page without the passwords of the command line.
+// serveVars serves /debug/vars like package expvar, but hides the passwords in the command line.
 func serveVars(w http.ResponseWriter, _ *http.Request) {
 	var fields []string
 	expvar.Do(func(v expvar.KeyValue) {
