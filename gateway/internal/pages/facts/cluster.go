@@ -11,7 +11,8 @@ import (
 	"troupe/proto/etcdversion"
 )
 
-// alarmsMax bounds the series of alarms whose ID is no member's: clients choose that ID.
+// alarmsMax limits the metric series for alarms whose member ID is not in the cluster. A client can raise an alarm with
+// any ID, and could otherwise create any number of series.
 const alarmsMax = 64
 
 var (
@@ -25,8 +26,9 @@ var (
 			"2 for 'alarm_type' label with type of this alarm", []string{"server_id", "alarm_type"}, nil)
 )
 
-// clusterCollector reports the members, the cluster version and the alarms at the time of a scrape. Earlier versions
-// and cleared alarms stay as 0, so that a query does not take their last value for the current one.
+// clusterCollector reports the members, the cluster version and the alarms at the time of a scrape. It keeps reporting
+// earlier versions and cleared alarms with the value 0. If those series just disappeared, a Prometheus query would go
+// on returning their last value for a while.
 type clusterCollector struct {
 	cfg Config
 

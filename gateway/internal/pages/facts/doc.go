@@ -1,3 +1,3 @@
-// Package facts exports the metrics that describe a member and not its work: versions, features, peers, alarms and the
-// process. Names and help texts are etcd's.
+// Package facts exports the metrics that describe a member itself rather than its workload: versions, feature gates,
+// peers, alarms and the process. The names and help texts are the same as in etcd.
 package facts

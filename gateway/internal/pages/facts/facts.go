@@ -40,7 +40,8 @@ var features = []struct {
 	{"TxnModeWriteWithSharedBuffer", "BETA", true},
 }
 
-// absent are the metrics of parts of etcd that troupe lacks. They stay at 0, because rules and dashboards name them.
+// absent are the metrics for the parts of etcd that troupe does not have. They are exported with the value 0, because
+// existing alerting rules and dashboards refer to them.
 var absent = []struct {
 	name, help string
 	counter    bool
@@ -95,7 +96,8 @@ func Register(registry prometheus.Registerer, cfg Config) {
 		&clusterCollector{cfg: cfg, versions: map[string]bool{}, alarms: map[alarm]bool{}})
 }
 
-// usedDescriptors counts the open file descriptors, except the one that it needs itself. Without /proc it returns 0.
+// usedDescriptors counts the process's open file descriptors, except the one that it opens to list them. It returns 0
+// on systems without /proc.
 func usedDescriptors() float64 {
 	entries, _ := os.ReadDir("/proc/self/fd")
 	return float64(max(len(entries)-1, 0))
