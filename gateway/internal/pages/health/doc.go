@@ -1,2 +1,2 @@
-// Package health answers /livez, /readyz and /health in etcd's format, and summarizes a member's health in one line.
+// Package health serves /livez, /readyz and /health in etcd's format, and summarizes a member's health in one line.
 package health

@@ -11,7 +11,7 @@ import (
 
 // Member is the member whose health is checked.
 type Member interface {
-	// State never waits.
+	// State returns the member's current state. It never blocks.
 	State() State
 	// Read reads one key as a client would. The text of its error goes into the response.
 	Read(ctx context.Context, linearizable bool) error
@@ -19,7 +19,7 @@ type Member interface {
 	ReadIndex(ctx context.Context) (proto.Index, error)
 }
 
-// State is a member's published state. What it points to is immutable.
+// State is a snapshot of a member's state. The values that its pointers and slices refer to are immutable.
 type State struct {
 	Raft *proto.RaftStatus
 	// Membership may be nil while the member starts.
@@ -27,23 +27,25 @@ type State struct {
 	Alarms     []*pb.AlarmMember
 	Applied    proto.Index
 	Revision   proto.Revision
-	// Quota is negative if there is none.
+	// Quota is the backend quota in bytes, and negative if there is none.
 	DBSize, Quota int64
 
 	Ready, Stopping, QuotaReached, DatabaseDiskFull bool
-	// Alone says that the member is not ready, has found no quorum, and serves local calls.
+	// Alone is set if the member has found no quorum since its start. It is not ready, and serves only the calls that need
+	// no other member.
 	Alone bool
-	// Detached says that the member's files are no longer at their path.
+	// Detached is set if the member's files are no longer at their path, for example because they were moved or deleted.
 	Detached bool
-	// Damaged says that the member only votes, because it cannot use its database.
+	// Damaged is set if the member cannot use its database, and so only votes.
 	Damaged bool
-	// Blocker is what keeps a member that is not ready from a running peer, or "".
+	// Blocker explains why a member that is not ready cannot work with a peer that is running. It is "" otherwise.
 	Blocker string
-	// AwaitedPeer says which voter has yet to connect to a ready member after its start, or is "".
+	// AwaitedPeer is a message that names a voter that has not connected to this member since this member started. It is
+	// "" if there is no such voter, or if the member is not ready.
 	AwaitedPeer string
-	// Behind says that the member cannot keep up with the cluster.
+	// Behind is set if the member cannot keep up with the cluster.
 	Behind bool
-	// ReadOnlyLearner says that the member serves reads while it is a learner.
+	// ReadOnlyLearner is set if the member serves reads while it is a learner.
 	ReadOnlyLearner bool
 }
 

@@ -19,20 +19,21 @@ import (
 	"troupe/gateway/serving"
 )
 
-// check is one named check of /livez or /readyz. Its failure is the reason why it fails, or "".
+// check is one named check of /livez or /readyz. failure returns the reason why the check fails, or "" if it passes.
 type check struct {
 	name    string
 	failure func(context.Context, State) string
 }
 
-// checkSpace only warns unless it is requested by name: a member without space may still serve reads and deletions.
+// checkSpace is the name of the check for free space. It fails only when it is requested as /readyz/space. In /readyz
+// it is just a warning, because a member without space may still serve reads and deletions.
 const checkSpace = "space"
 
 type probes struct {
 	member  Member
 	log     zerolog.Logger
 	timeout time.Duration
-	// Anybody may probe at any rate, so log lines are limited.
+	// These samplers limit the log lines about failed probes, because anybody may probe at any rate.
 	checkLines, healthLines zerolog.Sampler
 
 	successes, failures prometheus.Counter
@@ -67,7 +68,7 @@ func Routes(
 	return routes
 }
 
-// checks lists etcd's checks, and peers, disk and space, which etcd lacks.
+// checks returns the checks of /livez and /readyz. The checks peers, disk and space do not exist in etcd.
 func (p *probes) checks() map[string][]check {
 	return map[string][]check{
 		// A member that is starting or stopping is alive: a restart would not help it.
@@ -111,7 +112,8 @@ func (p *probes) read(ctx context.Context, linearizable bool) string {
 	return ""
 }
 
-// alive passes on a member that has lost its database. A restart would take its vote from a quorum that may need it.
+// alive is the liveness check, which is a serializable read. It also passes if the member cannot use its database. A
+// failed check would get the member restarted, and the quorum may need its vote.
 func (p *probes) alive(ctx context.Context, s State) string {
 	if s.Damaged {
 		return ""
@@ -119,7 +121,8 @@ func (p *probes) alive(ctx context.Context, s State) string {
 	return p.read(ctx, false)
 }
 
-// clientRead also fails while a client's read would be held or refused.
+// clientRead reads a key, and returns the reason for a failure or "". It also fails in the states in which the member
+// would hold back or reject a client's read.
 func (p *probes) clientRead(ctx context.Context, s State, linearizable bool) string {
 	switch {
 	case s.Stopping:
@@ -142,7 +145,8 @@ func (p *probes) clientRead(ctx context.Context, s State, linearizable bool) str
 	return p.read(ctx, linearizable)
 }
 
-// serveChecks lists the results after a failure or with ?verbose. A check requested by name cannot be excluded.
+// serveChecks returns a handler that runs the checks. The response lists each result if a check has failed or the URL
+// has ?verbose. byName is set for the route of a single check, such as /readyz/disk, where ?exclude is ignored.
 func (p *probes) serveChecks(kind string, byName bool, checks ...check) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), p.timeout)
@@ -214,7 +218,7 @@ func (p *probes) unhealthy(ctx context.Context, exclude []string, serializable b
 	defer cancel()
 	switch {
 	case s.diskFull() && !slices.Contains(exclude, pb.AlarmType_NOSPACE.String()):
-		return "DISK FULL" // no alarm, because it ends by itself
+		return "DISK FULL" // a full disk raises no alarm, because the condition clears by itself
 	case serializable:
 		reason = p.alive(ctx, s)
 	case s.Raft.Leader == 0:

@@ -12,18 +12,20 @@ import (
 	"troupe/proto/bytesize"
 )
 
-// quorumTimeout is how long Quorum waits for a majority. On a follower that takes two round trips.
+// quorumTimeout is how long Quorum waits for a majority to respond. On a follower, the check takes two round trips.
 const quorumTimeout = 2 * time.Second
 
 const (
-	// QuorumOK is the result of Quorum when a majority has answered.
+	// QuorumOK is the result of Quorum when a majority has responded.
 	QuorumOK = "ok"
-	// quorumUnknown is that of a member whose disk is stalled. It refuses the read itself, whatever the others do.
+	// quorumUnknown is the result of Quorum when this member's disk is stalled. The member then rejects the read index
+	// request itself, whatever the state of the other members.
 	quorumUnknown = "unknown"
 )
 
-// Quorum asks for a read index, which a majority must confirm. Knowing a leader is not enough: a learner never
-// campaigns, so it remembers a leader that is long gone.
+// Quorum checks whether the cluster has a quorum, by requesting a read index, which a majority must confirm. It would
+// not be enough that this member has a leader: a learner never campaigns, so it keeps the ID of a leader that is long
+// gone.
 func Quorum(m Member) string {
 	result := askQuorum(m)
 	if result != QuorumOK && m.State().Raft.DiskStalledTicks > 0 {
@@ -44,7 +46,7 @@ func askQuorum(m Member) string {
 	return QuorumOK
 }
 
-// Summary says whether a member can serve reads and writes, and why not.
+// Summary describes whether a member can serve reads and writes and, if it cannot, why.
 type Summary struct {
 	Healthy bool `json:"healthy"`
 	// Summary is the other fields as one line of text.
@@ -55,7 +57,7 @@ type Summary struct {
 	Quorum string   `json:"quorum"`
 	Voters int64    `json:"voters"`
 	DBSize int64    `json:"db_size"`
-	// Quota is negative if there is none.
+	// Quota is the backend quota in bytes, and negative if there is none.
 	Quota int64 `json:"quota"`
 }
 
