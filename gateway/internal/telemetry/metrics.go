@@ -23,16 +23,16 @@ import (
 )
 
 const (
-	// clientVersionsMax bounds the values of the label client_api_version, which clients choose.
+	// clientVersionsMax limits the number of distinct values of the label client_api_version, because clients choose them.
 	clientVersionsMax = 64
-	// clientVersionBytesMax bounds one such value.
+	// clientVersionBytesMax limits the length of a value of the label client_api_version.
 	clientVersionBytesMax = 64
 	// slowLinesPerSecondMax bounds the log lines about slow requests; when everything is slow, more would not help.
 	slowLinesPerSecondMax = 10
 	// leaseLinesPerSecondMax bounds the log lines about missing leases, which any client can cause.
 	leaseLinesPerSecondMax = 1
-	// panicLinesPerSecondMax bounds the log lines, with stack, about handlers that panicked: a client that has found a
-	// way to make one panic can do so as fast as it likes. The metric counts them all.
+	// panicLinesPerSecondMax limits the log lines about handlers that have panicked, each of which includes a stack trace.
+	// A client that can trigger a panic can do so at any rate. The metric still counts every panic.
 	panicLinesPerSecondMax = 1
 	versionUnknown         = "unknown"
 )
@@ -54,9 +54,9 @@ type Recorder struct {
 	SentBytes, ReceivedBytes prometheus.Counter
 	// StreamFailures has the labels direction and API.
 	StreamFailures *prometheus.CounterVec
-	// Usage counts by client and by key prefix, which are too many for labels.
+	// Usage counts the load by client and by key prefix. There are too many of those to use them as metric labels.
 	Usage *usage.Meter
-	// Turns may be nil. It is set before the first call.
+	// Turns is used to find the actor that has delayed a slow call. It may be nil, and must be set before the first call.
 	Turns Turns
 
 	tracer *tracer // nil while tracing is off
@@ -69,12 +69,13 @@ type Recorder struct {
 
 	log                      zerolog.Logger
 	slow, suppressed, panics prometheus.Counter
-	// These are not passed to Logger.Sample, which would replace the sampler that implements the log level.
+	// These samplers are called directly. Logger.Sample would replace the logger's own sampler, which implements the log
+	// level.
 	slowLines, panicLines, leaseLines zerolog.BurstSampler
-	leftOut                           atomic.Int64 // lines suppressed since the last one
+	leftOut                           atomic.Int64 // slow-request lines suppressed since the last one was logged
 }
 
-// New registers the metrics.
+// New returns a Recorder, and registers its metrics.
 func New(cfg Config) *Recorder {
 	if cfg.Requests == nil {
 		cfg.Requests, _ = NewRequestTimes(nil)
@@ -125,8 +126,9 @@ func (m *Recorder) ObserveRange(took time.Duration, err error) {
 	m.ranges.WithLabelValues(strconv.FormatBool(err == nil)).Observe(took.Seconds())
 }
 
-// CountClient counts a call of kind "unary" or "stream" by its client's version. Versions beyond the limits count as
-// unknown. One that is not UTF-8, which no label could carry, fails with ErrInvalidClientVersion.
+// CountClient counts a call of kind "unary" or "stream" by the API version that its client has sent. A version that
+// exceeds clientVersionsMax or clientVersionBytesMax counts as "unknown". A version that is not valid UTF-8 cannot be a
+// label value, and makes CountClient return ErrInvalidClientVersion.
 func (m *Recorder) CountClient(ctx context.Context, kind string) error {
 	version := versionUnknown
 	if values := metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataClientAPIVersionKey); len(values) > 0 {
@@ -147,7 +149,8 @@ func (m *Recorder) CountClient(ctx context.Context, kind string) error {
 	return nil
 }
 
-// Recover is deferred to turn a handler's panic into its error. Handlers own no state that could be left half-changed.
+// Recover converts a handler's panic into an Internal error in *err. It must be deferred. Recovering is safe because
+// handlers own no state that a panic could leave half-changed.
 func (m *Recorder) Recover(method string, err *error) {
 	reason := recover()
 	if reason == nil {

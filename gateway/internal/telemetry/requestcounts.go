@@ -22,7 +22,7 @@ func (t *RequestTimes) Counts() RequestCounts {
 	counts := RequestCounts{Within: map[float64]uint64{}}
 	for s := range series {
 		var m dto.Metric
-		_ = s.Write(&m) // a histogram's never fails
+		_ = s.Write(&m) // writing a histogram never fails
 		counts.Total += m.GetHistogram().GetSampleCount()
 		for _, b := range m.GetHistogram().GetBucket() {
 			counts.Within[b.GetUpperBound()] += b.GetCumulativeCount()

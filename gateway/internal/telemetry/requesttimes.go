@@ -15,9 +15,10 @@ import (
 	"troupe/storeactor"
 )
 
-// KindOf names an entry after the field that it sets, for the label "type" and the audit log.
+// KindOf returns the name of the request field that is set in r, such as "Put". The name is used for the metric label
+// "type" and in the audit log.
 func KindOf(r *pb.InternalRaftRequest) string {
-	switch { // the frequent ones, without reflection
+	switch { // avoids reflection for the frequent kinds
 	case r.Put != nil:
 		return "Put"
 	case r.Txn != nil:
@@ -39,13 +40,14 @@ func KindOf(r *pb.InternalRaftRequest) string {
 	return "unknown"
 }
 
-// RequestTimes is etcd_server_request_duration_seconds: how long reads took, and proposals until they were applied,
-// those of clients and those that the member makes itself. It is safe for concurrent use.
+// RequestTimes is the histogram etcd_server_request_duration_seconds. It records the duration of reads, and the time
+// from a proposal to its apply. That includes the proposals that the member makes itself. RequestTimes is safe for
+// concurrent use.
 type RequestTimes struct {
 	all *prometheus.HistogramVec
 }
 
-// NewRequestTimes makes it and registers it with r, which may be nil for nowhere.
+// NewRequestTimes creates the histogram, and registers it with r unless r is nil.
 func NewRequestTimes(r prometheus.Registerer) (*RequestTimes, error) {
 	t := &RequestTimes{all: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "etcd_server_request_duration_seconds",
@@ -68,8 +70,8 @@ func (t *RequestTimes) observe(kind string, took time.Duration, success bool) {
 	t.all.WithLabelValues(kind, strconv.FormatBool(success)).Observe(took.Seconds())
 }
 
-// proposalFailures are what etcd calls no success of a proposal. What is refused for what it asks, or left by its
-// client, has been dealt with.
+// proposalFailures are the errors that give a proposal the label success="false", as in etcd. A proposal that is
+// rejected because of its content, or that its client cancels, counts as a success.
 var proposalFailures = []error{
 	raftactor.ErrTimeout, raftactor.ErrTimeoutLeaderFail, raftactor.ErrNeverProposed, raftactor.ErrStopped,
 	raftactor.ErrTooManyRequests, raftactor.ErrNoLeader, raftactor.ErrNotLeader, raftactor.ErrDiskStalled,

@@ -11,18 +11,18 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 )
 
-// Outcome is what the slow log says of a response.
+// Outcome describes a call's response, for the log of slow requests and for tracing.
 type Outcome struct {
-	// Count is the number of keys found or deleted, Bytes the size of the response; -1 if unknown.
+	// Count is the number of keys found or deleted, and Bytes is the size of the response. Each is -1 if unknown.
 	Count int64
 	Bytes int
-	// Revision is that of the header, or 0.
+	// Revision is the revision in the response header, or 0.
 	Revision int64
 	Err      error
 }
 
-// Slow counts a slow call and logs "request stats" with etcd's fields and the time of each phase. The line holds no
-// value. It is sampled, so that logging does not add to an overload.
+// Slow counts a slow call, and logs the line "request stats" with etcd's fields and the time of each phase. The line
+// never contains the value of a key. These lines are rate-limited, so that logging does not make an overload worse.
 func (m *Recorder) Slow(c *Call, method string, request protobuf.Message, r Outcome) {
 	m.slow.Inc()
 	if !m.slowLines.Sample(zerolog.WarnLevel) {
@@ -63,7 +63,8 @@ func (m *Recorder) Slow(c *Call, method string, request protobuf.Message, r Outc
 	line.Msg("request stats")
 }
 
-// LeaseNotFound logs a call that has failed for a missing lease, in the words of etcd that scripts count.
+// LeaseNotFound logs a call that has failed because its lease does not exist. The line has etcd's wording, because
+// operators' scripts count it.
 func (m *Recorder) LeaseNotFound(c *Call, method string) {
 	if m.leaseLines.Sample(zerolog.WarnLevel) {
 		m.log.Warn().Stringer("took", c.Took()).Str("request", method).Str("remote", RemoteOf(c)).
@@ -83,7 +84,7 @@ func traceID(ctx context.Context) string {
 	return ""
 }
 
-// RemoteOf names the client of a call for the log, as etcd does.
+// RemoteOf returns the address of a call's client for the log, in the same form as etcd.
 func RemoteOf(ctx context.Context) string {
 	if p, ok := peer.FromContext(ctx); ok && p.Addr != nil {
 		return p.Addr.String()

@@ -18,16 +18,20 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 )
 
-// A span is built when its call has ended, from the times that the call keeps for the slow log. So nothing is added to
-// a call's context, which CallOf relies on, or to the actors' messages.
+// A tracing span is built only after its call has ended, from the times that the Call records for the log of slow
+// requests. So tracing adds nothing to the actors' messages. It does not wrap the call's context either, which matters
+// because CallOf would not find a wrapped Call.
 
-// spanTextBytesMax cuts each text that a client can choose, which bounds the memory of the queued spans.
+// spanTextBytesMax is the length at which client-supplied text is truncated in a span. It limits the memory of the
+// queued spans.
 const spanTextBytesMax = 512
 
-// namedWaitMin is the shortest turn that Turns remembers. A shorter wait for the WAL would be blamed on raft.
+// namedWaitMin is the shortest wait for which a span names the responsible actor. Turns records no shorter turns, so a
+// shorter wait for the WAL would wrongly be attributed to raft.
 const namedWaitMin = 20 * time.Millisecond
 
-// Trace exports the span of a call that has ended, if that is sampled. Like the slow log, it holds no value.
+// Trace exports the span of a call that has ended, if the call is sampled for tracing. Like the log of slow requests, a
+// span never contains the value of a key.
 func (m *Recorder) Trace(c *Call, method string, request protobuf.Message, r Outcome) {
 	if m.tracer == nil {
 		return
@@ -37,7 +41,7 @@ func (m *Recorder) Trace(c *Call, method string, request protobuf.Message, r Out
 	if !span.IsRecording() {
 		return
 	}
-	if content := describe(request).content; content != "" { // the size of a login would tell that of its password
+	if content := describe(request).content; content != "" { // a login's size would reveal its password's length
 		span.SetAttributes(text("troupe.request", content), attribute.Int("troupe.request_bytes", protobuf.Size(request)))
 	}
 	if r.Bytes >= 0 {
@@ -61,7 +65,7 @@ func (m *Recorder) Trace(c *Call, method string, request protobuf.Message, r Out
 	endSpan(span, r.Err, began.Add(c.Took()))
 }
 
-// TraceStatus is Trace for a call without phases: a stream, or one that was refused before it began.
+// TraceStatus is Trace for a call without phases: a stream, or a call that was rejected before its handler ran.
 func (m *Recorder) TraceStatus(ctx context.Context, method string, took time.Duration, err error) {
 	if m.tracer == nil {
 		return
@@ -72,7 +76,8 @@ func (m *Recorder) TraceStatus(ctx context.Context, method string, took time.Dur
 	}
 }
 
-// begin starts a span below the caller's. Its name and its rpc attributes are those of etcd's.
+// begin starts a span, as a child of the client's span if the call carries one. The span's name and its rpc.*
+// attributes are the same as in etcd.
 func (t *tracer) begin(call context.Context, method string, at time.Time) trace.Span {
 	var w3c propagation.TraceContext
 	headers := propagation.MapCarrier{}
@@ -92,7 +97,7 @@ func (t *tracer) begin(call context.Context, method string, at time.Time) trace.
 	return span
 }
 
-// serverOf names the member by the address at which the call has arrived. A unix socket has no port.
+// serverOf returns the span attributes for the local address at which the call arrived. A unix socket has no port.
 func serverOf(call context.Context) []attribute.KeyValue {
 	p, ok := peer.FromContext(call)
 	if !ok || p.LocalAddr == nil {
@@ -107,7 +112,8 @@ func serverOf(call context.Context) []attribute.KeyValue {
 	}
 }
 
-// endSpan marks only the server's own failures as errors, as OpenTelemetry's conventions for gRPC ask.
+// endSpan records the call's status code and ends the span. It marks the span as an error only if the server is at
+// fault, following OpenTelemetry's conventions for gRPC.
 func endSpan(span trace.Span, err error, at time.Time) {
 	response := status.Convert(err)
 	span.SetAttributes(attribute.String("rpc.response.status_code", code.Code(response.Code()).String()))
@@ -120,7 +126,8 @@ func endSpan(span trace.Span, err error, at time.Time) {
 
 func text(name, value string) attribute.KeyValue { return attribute.String(name, spanText(value)) }
 
-// spanText returns a short copy. It is valid UTF-8, or the whole batch could not be encoded.
+// spanText returns a truncated copy of s that is valid UTF-8. Invalid text would make the encoding of the whole batch
+// of spans fail.
 func spanText(s string) string {
 	return strings.ToValidUTF8(strings.Clone(s[:min(len(s), spanTextBytesMax)]), "?")
 }

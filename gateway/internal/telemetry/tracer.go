@@ -13,31 +13,34 @@ import (
 )
 
 const (
-	// lastExportTimeout is how long a stop waits for the collector.
+	// lastExportTimeout is how long StopTracing waits for the collector to accept the remaining spans.
 	lastExportTimeout = 750 * time.Millisecond
 	// exportLineInterval is the least time between two log lines about a failing collector.
 	exportLineInterval = time.Minute
 )
 
-// Tracing says where spans go, and which calls get one.
+// Tracing configures where spans are sent, and which calls are traced.
 type Tracing struct {
-	// Address is that of a collector that takes OTLP over gRPC. Without it, tracing is off.
+	// Address is the address of a collector that accepts OTLP over gRPC. If it is empty, tracing is off.
 	Address string
 	// ServiceName and InstanceID name this member in its spans. InstanceID may be empty.
 	ServiceName, InstanceID string
-	// SamplesPerMillion applies to calls that bring no trace. For the others, the caller has decided.
+	// SamplesPerMillion is the sampling rate for calls without a trace context. A call with a trace context is sampled as
+	// its client has decided.
 	SamplesPerMillion int
 }
 
-// tracer exports spans in batches, from OpenTelemetry's bounded queue. That drops spans when it is full, so no call
-// waits for the collector. It sets none of the library's globals, which belong to a program that embeds a member.
+// tracer exports spans in batches, through OpenTelemetry's bounded queue. The queue drops spans when it is full, so no
+// call ever waits for the collector. tracer sets none of OpenTelemetry's global variables, because a program that
+// embeds a member may use them.
 type tracer struct {
 	trace.Tracer
 	provider *sdktrace.TracerProvider
 	abort    context.CancelFunc
 }
 
-// StartTracing is called before the first call. It does not wait for the collector, and only logs a failure.
+// StartTracing turns tracing on if cfg has an address. Call it before the member serves calls. It does not wait for the
+// collector. If it fails, it logs the error and leaves tracing off.
 func (m *Recorder) StartTracing(cfg Tracing) {
 	if cfg.Address == "" {
 		return
@@ -67,7 +70,7 @@ func newTracer(cfg Tracing, to sdktrace.SpanExporter, log zerolog.Logger) *trace
 	return &tracer{Tracer: provider.Tracer("troupe/gateway"), provider: provider, abort: abort}
 }
 
-// StopTracing exports the remaining spans, as far as the collector takes them within lastExportTimeout.
+// StopTracing exports the remaining spans. It waits for the collector for at most lastExportTimeout.
 func (m *Recorder) StopTracing() {
 	if m.tracer == nil {
 		return
@@ -80,7 +83,7 @@ func (m *Recorder) StopTracing() {
 	}
 }
 
-// exporter ends its exports with its lifetime, and logs their failures.
+// exporter wraps a SpanExporter. It cancels running exports when lifetime ends, and logs failed exports.
 type exporter struct {
 	sdktrace.SpanExporter
 	lifetime context.Context
@@ -88,7 +91,8 @@ type exporter struct {
 	lines    zerolog.BurstSampler
 }
 
-// ExportSpans returns no error, because the library would print it to standard error, past the server log.
+// ExportSpans logs a failure and always returns nil. OpenTelemetry would print an error to standard error, bypassing
+// the server log.
 func (e *exporter) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -2,15 +2,15 @@ package telemetry
 
 import "time"
 
-// Waits that span several actors. Recorder.waitedAt narrows them down.
+// The names of waits that involve several actors. Recorder.waitedAt tries to attribute such a wait to one actor.
 const (
 	// AtCommit lasts from a proposal until raft hands the entry to apply: replication and the WAL.
 	AtCommit = "commit"
-	// AtCommitOrApply is a wait for an entry whose time of commit the call does not know.
+	// AtCommitOrApply is the wait for an entry to be committed and applied, when the time of the commit is unknown.
 	AtCommitOrApply = "commit or apply"
 )
 
-// wait is a part of a call that it spent at one actor.
+// wait is an interval that a call has spent waiting for one actor.
 type wait struct {
 	actor       string
 	took, ended time.Duration
@@ -25,10 +25,13 @@ func (c *Call) keepLongest(w wait) {
 // waitedLong reports whether the longest wait is long enough to explain the call's duration.
 func (c *Call) waitedLong() bool { return c.longest.took > c.Took()/10 }
 
-// WaitedAt notes a wait at an actor. One that spans several actors must have ended with the last lap.
+// WaitedAt records that the call has waited for an actor. If actor is AtCommit or AtCommitOrApply, the wait must have
+// ended at the same time as the most recent phase.
 func (c *Call) WaitedAt(actor string, took time.Duration) { c.keepLongest(wait{actor, took, c.last}) }
 
-// WaitedForEntry splits the last lap at the commit of the call's entry, which is the zero time if there was none.
+// WaitedForEntry records the phase that has just ended as two waits: one until the commit of the call's entry, and one
+// for the store to apply the entry. took is the duration of the phase. committed is zero if the entry was not
+// committed.
 func (c *Call) WaitedForEntry(took time.Duration, committed time.Time) {
 	var applying time.Duration
 	if !committed.IsZero() {
@@ -38,8 +41,9 @@ func (c *Call) WaitedForEntry(took time.Duration, committed time.Time) {
 	c.WaitedAt("store", applying)
 }
 
-// waitedAt names the actor of a wait. Entries are not followed through the actors, which would cost every write. So
-// raft/wal or store is named only if it is known to have been in long turns for most of that very wait.
+// waitedAt returns the name of the actor that caused a wait. Entries are not tracked from actor to actor, because that
+// would slow down every write. So a wait that involves several actors is attributed to raft/wal or to the store only if
+// that actor was busy with long turns during more than half of the wait.
 func (m *Recorder) waitedAt(w wait) string {
 	busy := func(actor string) bool {
 		return m.Turns != nil &&
@@ -58,7 +62,7 @@ func (m *Recorder) waitedAt(w wait) string {
 	return "raft or store"
 }
 
-// Turns is implemented by actors.System.
+// Turns reports how long an actor was busy in an interval. actors.System implements it.
 type Turns interface {
 	BusyBetween(kind string, from, to time.Time) time.Duration
 }
