@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	// denialsMax bounds the clients whose last denial is kept, and denialAge for how long.
+	// denialsMax limits the number of clients whose last denial is kept. denialAge is how long a denial is kept.
 	denialsMax = 256
 	denialAge  = 24 * time.Hour
-	// DeniedBytesMax is how much is kept of a denied client's name, and of each end of a range.
+	// DeniedBytesMax is the length at which a Denial's client name, user name and keys are truncated.
 	DeniedBytesMax = 512
 )
 
@@ -24,20 +24,21 @@ const (
 type Denial struct {
 	At                        time.Time
 	Client, Remote, Operation string
-	// User is empty if the call had no token, and no certificate that names one.
+	// User is empty if the call had neither a token nor a certificate that names a user.
 	User  string
 	Needs authactor.Needs
-	// Count is that of the client's denials since it entered the table.
+	// Count is the number of the client's denials since the client was added to Denials.
 	Count int64
 }
 
-// Denials has the last denial of each client. Any goroutine may use it, and the zero value is empty.
+// Denials has the last denial of each client. It is safe for concurrent use, and the zero value is empty.
 type Denials struct {
 	mu   sync.Mutex
 	last map[string]Denial
 }
 
-// Note keeps a copy of d. In a full table, it takes the place of the oldest.
+// Note stores a copy of d as its client's last denial. If the table is full, a new client replaces the client with the
+// oldest denial.
 func (t *Denials) Note(d Denial) {
 	cut := func(name string) string { return strings.Clone(name[:min(len(name), DeniedBytesMax)]) }
 	d.Client = cut(d.Client)

@@ -8,23 +8,26 @@ import (
 	"time"
 )
 
-// noPrefix stands for the prefix of the keys that have none. A real one ends with a slash.
+// noPrefix is the name under which keys without a slash are counted. It cannot collide with a real prefix, because
+// those end with a slash.
 var noPrefix = []byte("(no prefix)")
 
-// Meter has the counts of one member. Any goroutine may use it.
+// Meter counts the load of one member. It is safe for concurrent use.
 type Meter struct {
 	began time.Duration
-	// seed is secret, so that a client cannot choose names that share a bucket.
+	// seed is random and secret, so that a client cannot choose names that hash to the same bucket.
 	seed    maphash.Seed
 	clients table
-	// prefixes have two path segments and roots have one. A flood on /jobs/ID/state has no heavy prefix, but a heavy root.
+	// prefixes counts keys by their first two path segments, and roots by their first segment. Both are needed: a flood of
+	// calls on /jobs/ID/state is spread over many prefixes, but shows up under the root /jobs/.
 	prefixes, roots table
 }
 
-// NewMeter returns a Meter. All times are of one monotonic clock.
+// NewMeter returns a Meter. All times that are passed to it and to its methods must come from the same monotonic clock.
 func NewMeter(now time.Duration) *Meter { return &Meter{began: now, seed: maphash.MakeSeed()} }
 
-// Connection has the counts of one connection, which owns it. The zero value is ready for use.
+// Connection has the counts of one client connection, and is stored in that connection's state. The zero value is ready
+// for use.
 type Connection struct {
 	mu        sync.Mutex
 	client    string
@@ -33,7 +36,8 @@ type Connection struct {
 	agentOnce sync.Once
 }
 
-// NoteAgent keeps the user agent of the connection's first call. Later calls do not pay for reading theirs.
+// NoteAgent stores the user agent of the connection's first call. read is called only once, so later calls do not pay
+// for reading their metadata.
 func (c *Connection) NoteAgent(read func() string) {
 	c.agentOnce.Do(func() {
 		agent := read()
@@ -61,7 +65,7 @@ func (c *Connection) Weight(now time.Duration) int64 {
 	return new(c.tally.counts()).weight()
 }
 
-// Record counts a call. on is nil if it has no connection, and key is empty if it has no key.
+// Record counts a call. on is the call's connection, and may be nil. key is empty for a call without a key.
 func (m *Meter) Record(now time.Duration, client string, on *Connection, key []byte, c *Counts) {
 	var text [nameBytesMax]byte
 	who := name{maphash.String(m.seed, client), text[:copy(text[:], client)]}
@@ -85,8 +89,8 @@ func (m *Meter) Record(now time.Duration, client string, on *Connection, key []b
 	}
 }
 
-// prefixesOf returns a key up to the end of its first and of its second path segment. A key with fewer segments counts
-// up to its last slash. Only the first nameBytesMax bytes are looked at.
+// prefixesOf returns a key's first path segment as root, and its first two segments as prefix. If the key has fewer
+// segments, the result ends at the key's last slash. Only the first nameBytesMax bytes of the key are considered.
 func prefixesOf(key []byte) (root, prefix []byte) {
 	key = key[:min(len(key), nameBytesMax)]
 	first := 2 + bytes.IndexByte(key[1:], '/')

@@ -14,7 +14,7 @@ import (
 const rowsMax = 50
 
 type (
-	// Report is shared with peers and troupectl.
+	// Report is a member's recent load. Its type is in package loadreport because peers and troupectl use it too.
 	Report = loadreport.Report
 	// Row is one line of a Report.
 	Row = loadreport.Row
@@ -32,9 +32,9 @@ func (t *tally) row(seconds float64) Row {
 	return Row{Mostly: t.mostly(), Rates: new(t.counts()).rates(seconds)}
 }
 
-// Report returns the load of the last 5 to 10 seconds. open has the open connections with their remote addresses.
+// Report returns the load of the last 5 to 10 seconds. open yields the open connections with their remote addresses.
 func (m *Meter) Report(now time.Duration, open iter.Seq2[string, *Connection]) Report {
-	// In a member's first second, a single call must not look like a flood.
+	// Divide by at least one second, so that a single call just after the start does not look like a flood.
 	seconds := max(min(window+now%window, now-m.began), time.Second).Seconds()
 	clients, total := m.clients.rows(now, seconds)
 	var connections []Row
@@ -51,7 +51,8 @@ func (m *Meter) Report(now time.Duration, open iter.Seq2[string, *Connection]) R
 		Connections: heaviest(connections), Prefixes: m.prefixRows(now, seconds)}
 }
 
-// prefixRows lists the prefixes, and for each root what the listed prefixes leave of it.
+// prefixRows returns a row for each of the busiest two-segment prefixes. For each one-segment root, it adds a row with
+// the load that those prefixes do not account for.
 func (m *Meter) prefixRows(now time.Duration, seconds float64) []Row {
 	roots, _ := m.roots.rows(now, seconds)
 	prefixes, _ := m.prefixes.rows(now, seconds)
@@ -65,9 +66,9 @@ func (m *Meter) prefixRows(now time.Duration, seconds float64) []Row {
 			}
 		}
 		if root.Weight < 0.9*whole {
-			root.Mostly = "" // it may be the client of a listed prefix
+			root.Mostly = "" // the root's main client may be using only the listed prefixes
 		}
-		if root.Weight > 0.01*whole { // less may be rounding, or calls that were being recorded
+		if root.Weight > 0.01*whole { // a smaller rest may come from rounding, or from concurrent calls of Record
 			rows = append(rows, root)
 		}
 	}

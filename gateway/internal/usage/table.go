@@ -5,22 +5,26 @@ import (
 	"time"
 )
 
-// A table has buckets of slots; a name's hash chooses its bucket.
+// The dimensions of a table: its number of buckets, and the slots in each bucket. A name's hash selects its bucket.
 const buckets, slots = 64, 8
 
-// table counts the heaviest names in fixed memory, by the Space-Saving algorithm in each bucket. A new name takes the
-// slot of the lowest rank and inherits that rank. Were it to start from 0, a flood of names that each come once would
-// keep evicting a name before its second call. So a name with over an eighth of its bucket's weight keeps a slot.
-// Counts are not inherited: they can be too low, but never blame a name for another's calls.
+// table counts the load of the busiest names (clients or key prefixes) in a fixed amount of memory. Each bucket uses
+// the Space-Saving algorithm.
+//
+// A new name takes the slot with the lowest rank, and inherits that rank. If it started from rank 0, a flood of names
+// that each occur once would keep evicting a busy name before its second call. With the inherited rank, any name with
+// over an eighth of its bucket's weight keeps a slot.
+//
+// The counts that are reported are not inherited. So they can be too low, but never include the calls of another name.
 type table [buckets]bucket
 
 type bucket struct {
 	mu     sync.Mutex
-	number int64 // of the current window
-	// The hashes and ranks are apart from the rest so that a search reads two cache lines.
+	number int64 // the number of the current time window
+	// hashes and ranks are stored apart from the other data of the slots, so that a search reads only two cache lines.
 	hashes [slots]uint64
 	ranks  [slots]int64
-	// total includes the names that have lost their slots.
+	// total counts all calls of the bucket, including the calls of evicted names.
 	total   tally
 	names   [slots]keptName
 	tallies [slots]tally
@@ -37,7 +41,7 @@ func (t *table) record(now time.Duration, n name, c *Counts, partner name) {
 	b.mu.Unlock()
 }
 
-// advance expires old counts, and with them the inherited ranks.
+// advance moves the bucket to the time window of now. That expires old counts, and resets the inherited ranks.
 func (b *bucket) advance(now time.Duration) {
 	if int64(now/window) <= b.number {
 		return
@@ -65,7 +69,7 @@ func (b *bucket) slotOf(n name) int {
 	return lowest
 }
 
-// rows lists the names that have recent counts, and sums up all calls.
+// rows returns a row for each name that has recent counts, and the total of all calls.
 func (t *table) rows(now time.Duration, seconds float64) (rows []Row, total Counts) {
 	for i := range t {
 		b := &t[i]

@@ -5,20 +5,21 @@ import "time"
 const (
 	// window is the unit in which counts expire. Rates cover the current window and the one before it.
 	window = 5 * time.Second
-	// CallWeight and keyWeight are the weights of a call and of a scanned key. That of a byte is 1.
+	// CallWeight and keyWeight are the weights of one call and of one scanned key. One byte has the weight 1.
 	CallWeight, keyWeight = 20_000, 70
-	// nameBytesMax is how much of a name is kept.
+	// nameBytesMax is the length at which client names, key prefixes and user agents are truncated.
 	nameBytesMax = 95
 )
 
-// Counts is what some calls have cost.
+// Counts is the total cost of one or more calls.
 type Counts struct {
 	Calls, ReceivedBytes, SentBytes, ScannedKeys int64
 	// Waited is the time spent waiting for other calls.
 	Waited time.Duration
 }
 
-// Weight is the cost by which the gates order clients and the reports rank them, in about nanoseconds of a processor.
+// Weight combines calls, scanned keys and bytes into one cost, in about nanoseconds of CPU time. The gates of package
+// fair use it to order clients, and the reports use it to rank them.
 func Weight(calls, keys, bytes int64) int64 { return calls*CallWeight + keys*keyWeight + bytes }
 
 // weight is the single figure by which names are ranked.
@@ -34,13 +35,14 @@ func (c *Counts) add(more *Counts) {
 	c.Waited += more.Waited
 }
 
-// name is a client or a prefix during a call. Its hash identifies it; that of no name is 0.
+// name is a client name or a key prefix, which is valid only during a call. Names are compared by hash. The zero value
+// means that there is no name.
 type name struct {
 	hash uint64
 	text []byte
 }
 
-// keptName is a copy of a name that needs no allocation.
+// keptName stores a copy of a name's text without allocating.
 type keptName struct {
 	length uint8
 	text   [nameBytesMax]byte
@@ -50,13 +52,14 @@ func (k *keptName) set(text []byte) { k.length = uint8(copy(k.text[:], text)) }
 
 func (k *keptName) String() string { return string(k.text[:k.length]) }
 
-// period has the counts of one window. It also finds the partner, if any, that has most of their weight, by Boyer and
-// Moore's majority vote. A prefix's partners are clients, and the partners of clients and connections are prefixes.
+// period has the counts of one name in one time window. It also tracks the name's main partner. The partners of a key
+// prefix are the clients that access it, and the partners of a client or a connection are the prefixes that it
+// accesses. The Boyer-Moore majority vote finds the partner with over half of the weight, if there is one.
 type period struct {
 	Counts
 	candidate     keptName
 	candidateHash uint64
-	// lead is the candidate's margin in the vote, and seen its weight since it became the candidate.
+	// lead is the candidate's margin in the majority vote. seen is the candidate's weight since it became the candidate.
 	lead, seen int64
 }
 
@@ -73,9 +76,9 @@ func (p *period) record(c *Counts, partner name) {
 	}
 }
 
-// tally has the recent counts of one name. Its owner locks it.
+// tally has the recent counts of one name. The lock of the enclosing bucket or Connection guards it.
 type tally struct {
-	// number is that of the current window.
+	// number is the number of the current time window.
 	number            int64
 	current, previous period
 }
@@ -96,7 +99,7 @@ func (t *tally) counts() Counts {
 	return sum
 }
 
-// mostly returns the partner that is certain to have over half of the weight, or "".
+// mostly returns the partner (see period) that is certain to account for over half of the tally's weight, or "".
 func (t *tally) mostly() string {
 	best, other := &t.current, &t.previous
 	if other.seen > best.seen {
