@@ -6,21 +6,22 @@ import (
 	"troupe/gateway/internal/admission"
 )
 
-// A watch stream may copy backlogBytesMax into gRPC before it waits for that to be written, and backlogBytesMaxFew
-// while few streams are open.
+// backlogBytesMax is how many bytes of small responses a watch stream may queue in gRPC before it waits for them to be
+// written. backlogBytesMaxFew applies instead while few streams are open.
 const (
 	backlogBytesMax    = 4 << 10
 	backlogBytesMaxFew = 32 << 10
 )
 
-// Backlog keeps the events of a lagging watch stream out of gRPC.
+// Backlog limits how much one watch stream queues in gRPC while its client is slow.
 //
-// gRPC queues 64 KiB for each stream whose client does not read. Small responses are copied there, and have no
-// reservation, so 2,000 such streams would hold 180 MiB that nobody counts. In the rings, all streams share the events.
+// gRPC queues up to 64 KiB for each stream whose client does not read. Small responses are copied into that queue and
+// have no memory reservation, so 2,000 such streams would hold 180 MiB outside the memory budget. With a Backlog, the
+// unsent events stay in the watch actors' ring buffers instead, where all streams share one copy.
 type Backlog struct {
 	gateway *admission.Gateway
-	bytes   int  // copied since the last wait
-	full    bool // the last response is awaited
+	bytes   int  // bytes copied into gRPC since the last wait
+	full    bool // Wait must block until the last response is written
 	written chan struct{}
 }
 
@@ -29,7 +30,7 @@ func NewBacklog(gateway *admission.Gateway) Backlog {
 	return Backlog{gateway: gateway, written: make(chan struct{}, 1)}
 }
 
-// Take is Reserver.Take for the stream's next response. Wait must follow when that has been sent.
+// Take is Reserver.Take for the stream's next response. The caller must call Wait after it has sent that response.
 func (b *Backlog) Take(reserver *admission.Reserver, bytes int) *admission.Reservation {
 	if bytes == 0 || bytes > copiedBytesMax {
 		return reserver.Take(bytes)
@@ -42,7 +43,7 @@ func (b *Backlog) Take(reserver *admission.Reserver, bytes int) *admission.Reser
 	return reserver.TakeAwaited(bytes, b.written)
 }
 
-// Wait returns when the stream may send more, or fails with the context's cause.
+// Wait blocks until the stream may send more. If ctx ends first, it returns the context's cause.
 func (b *Backlog) Wait(ctx context.Context) error {
 	if !b.full {
 		return nil

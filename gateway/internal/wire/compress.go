@@ -18,16 +18,17 @@ import (
 	"troupe/proto"
 )
 
-// compressing bounds the large responses that the process compresses at once. Each compressor takes about 1 MiB.
+// compressing is a semaphore that limits how many large responses the process compresses at once. Each compressor takes
+// about 1 MiB.
 var compressing = make(chan struct{}, 8)
 
-// compressors are several times as fast as the standard library's, which gRPC uses.
+// compressors pools gzip writers. They are several times as fast as the standard library's writers, which gRPC uses.
 var compressors sync.Pool
 
-// Compressing wraps a handler, so that its large responses stay within the budget if the client asks for compression.
+// Compressing wraps a handler so that its large responses stay within the memory budget when the client requests gzip.
 //
-// gRPC would compress a response into buffers of its own, and free the original at once. A client that does not read
-// could then hold any amount of memory without a reservation.
+// gRPC itself would compress a response into buffers of its own and free the original at once, which releases the
+// response's reservation. A client that does not read could then hold any amount of unreserved memory.
 func (c *Codec) Compressing(handle grpc.StreamHandler) grpc.StreamHandler {
 	return func(server any, stream grpc.ServerStream) error {
 		if transport, compression := transportOf(stream); compression == "gzip" {
@@ -37,20 +38,22 @@ func (c *Codec) Compressing(handle grpc.StreamHandler) grpc.StreamHandler {
 	}
 }
 
-// compressedStream is the stream of a client that compresses.
+// compressedStream is a server stream whose client has requested compressed responses.
 type compressedStream struct {
 	grpc.ServerStream
 	codec *Codec
 	write transportWrite
 }
 
-// SendMsg implements grpc.ServerStream. It leaves messages without a reservation to gRPC.
+// SendMsg implements grpc.ServerStream. It compresses responses that have a memory reservation, and passes all other
+// messages to gRPC.
 func (s *compressedStream) SendMsg(m any) error {
 	response, spliced := m.(*Response)
 	if !spliced || response.Reservation == nil {
 		return s.ServerStream.SendMsg(m)
 	}
-	if !response.Reservation.Unshare() { // there is no memory for a copy, and any message may go uncompressed
+	// If there is no memory for a compressed copy, send the response uncompressed, which gRPC allows for any message.
+	if !response.Reservation.Unshare() {
 		data := response.splice()
 		s.codec.Sent.Add(float64(data.Len()))
 		return s.write.call(binary.BigEndian.AppendUint32([]byte{0}, uint32(data.Len())), data)
@@ -65,12 +68,12 @@ func (s *compressedStream) SendMsg(m any) error {
 			math.MaxInt32)
 	}
 	response.Reservation.Shrink(int64(max(plainBytes-body.Len(), 0)))
-	// lend would release a tiny body at once, and a Backlog would take it for written.
+	// Use splice, not lend. lend would release a tiny body at once, and a Backlog would then treat it as written.
 	data := (&Response{Prefix: []byte{}, Body: body, Reservation: response.Reservation}).splice()
 	return s.write.call(binary.BigEndian.AppendUint32([]byte{1}, uint32(body.Len())), data)
 }
 
-// compress consumes a response.
+// compress returns the gzip encoding of a response, and releases the response's bodies.
 func (s *compressedStream) compress(response *Response) (proto.Body, error) {
 	defer response.Release()
 	compressing <- struct{}{}
@@ -82,7 +85,7 @@ func (s *compressedStream) compress(response *Response) (proto.Body, error) {
 	}
 	to.Reset(&out)
 	defer compressors.Put(to)
-	defer func() { out = nil }() // the pooled writer still points to it
+	defer func() { out = nil }() // the pooled writer still points to out
 	prefix := response.prefix(nil)
 	s.codec.Sent.Add(float64(len(prefix) + response.Len()))
 	_, _ = to.Write(prefix) // Close reports an error
@@ -93,13 +96,13 @@ func (s *compressedStream) compress(response *Response) (proto.Body, error) {
 		for _, chunk := range body.Pieces {
 			_, _ = to.Write(chunk)
 		}
-		response.Reservation.Progress() // the wait is not the client's fault
+		response.Reservation.Progress() // time spent compressing must not count as a stalled client
 	}
 	err := to.Close()
 	return proto.Body{Pieces: out}, err
 }
 
-// chunks collects output in pieces of about chunkBytes, so that a large one is never copied to grow.
+// chunks collects output in slices of about chunkBytes, so that large output is never copied when it grows.
 type chunks [][]byte
 
 // Write implements io.Writer.
@@ -114,7 +117,8 @@ func (c *chunks) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// decompress expands a request up to ReceivedBytesMax. The caller frees the result, also after an error.
+// decompress decompresses a request, and fails if the result exceeds ReceivedBytesMax. The caller must free the result,
+// also after an error.
 func (c *Codec) decompress(in *Request, compressor encoding.Compressor, data mem.BufferSlice) (
 	mem.BufferSlice, error) {
 	compressed := data.Reader()
@@ -141,7 +145,8 @@ func (c *Codec) decompress(in *Request, compressor encoding.Compressor, data mem
 	return plain, nil
 }
 
-// chargedReader charges a request while it is expanded. A frame of 2 KB can become 2 MB.
+// chargedReader reserves memory for a request while the request is being decompressed. That is needed because a
+// compressed frame of 2 KB can expand to 2 MB.
 type chargedReader struct {
 	from    io.Reader
 	request *Request

@@ -10,7 +10,8 @@ func (a *Response) EventKey() []byte {
 	if a.Frame == nil || len(a.Body.Pieces) == 0 {
 		return nil
 	}
-	// Up to the KeyValue there are only tags with a varint each: the event's length, its kind, the KeyValue's length.
+	// Before the KeyValue there are only tags that are each followed by a varint: the event's length, the event's type,
+	// and the KeyValue's length.
 	b := a.Body.Pieces[0]
 	for field := protowire.Number(0); field != fieldEventKeyValue; {
 		var tag int
@@ -24,7 +25,7 @@ func (a *Response) EventKey() []byte {
 		}
 		b = b[tag+value:]
 	}
-	if len(b) == 0 && len(a.Body.Pieces) > 1 { // a large KeyValue is a piece of its own
+	if len(b) == 0 && len(a.Body.Pieces) > 1 { // a large KeyValue has its own element of Pieces
 		b = a.Body.Pieces[1]
 	}
 	if field, key, _ := consumeField(b); field == fieldKeyValueKey {

@@ -17,29 +17,32 @@ import (
 	"troupe/gateway/internal/rpcerr"
 )
 
-// frameBytes is the size up to which a message arrives at once, in one HTTP/2 frame.
+// frameBytes is the largest message that arrives in a single HTTP/2 frame.
 const frameBytes = 16 << 10
 
-// quickStep is the time within which a step of an upload must arrive for the next one to be larger.
+// quickStep is the threshold for readInSteps. If one step of a large request arrives within this time, the next step is
+// twice as large.
 const quickStep = time.Second
 
 var errSurplusMessage = status.Error(codes.Internal,
 	"cardinality violation: received multiple request messages for non-client-streaming RPC")
 
-// transportStream is the part of grpc-go's stream on which RecvMsg is built. A read that has failed fails again.
+// transportStream has the methods of grpc-go's transport stream that RecvMsg is built on. After a read has failed,
+// later reads fail too.
 type transportStream interface {
 	RecvCompress() string
 	ReadMessageHeader(header []byte) error
 	Read(n int) (mem.BufferSlice, error)
-	// WriteStatus ends the call, and with it a read that waits.
+	// WriteStatus ends the call, which also interrupts a blocked read.
 	WriteStatus(*status.Status) error
 }
 
-// Receive is Request.Receive, but charges a large message while it arrives. single waits for the end of the input
-// and refuses another message, as gRPC does for a call that streams only its responses.
+// Receive is like Request.Receive, but reserves memory for a large message while the message is still arriving. Its
+// errors are the same as those of RecvMsg. If single is set, Receive also waits for the end of the input and rejects a
+// second message, as gRPC does for a call with a single request.
 //
-// RecvMsg shows a message only when it is complete, and a client sends the frames of its calls in turn. So 1,000 puts
-// of 1 MB would take 1 GB before the first could be refused. The errors are those of RecvMsg.
+// RecvMsg cannot be used for this, because it returns only complete messages. A client interleaves the frames of its
+// concurrent calls, so 1,000 puts of 1 MB would take 1 GB before the first one could be rejected.
 func (c *Codec) Receive(in *Request, stream grpc.ServerStream, single bool) error {
 	from, direct := grpc.ServerTransportStreamFromContext(stream.Context()).(transportStream)
 	if !direct || from.ReadMessageHeader(in.header[:]) != nil {
@@ -76,7 +79,8 @@ func (c *Codec) Receive(in *Request, stream grpc.ServerStream, single bool) erro
 	return in.refusal
 }
 
-// compressorOf takes the first byte of a message's header. It returns nil for a plain message.
+// compressorOf returns the compressor for a message, or nil if the message is not compressed. flag is the first byte of
+// the message's header.
 func compressorOf(flag byte, from transportStream) (encoding.Compressor, error) {
 	if flag == 0 {
 		return nil, nil
@@ -85,13 +89,13 @@ func compressorOf(flag byte, from transportStream) (encoding.Compressor, error) 
 		return nil, status.Errorf(codes.Internal, "grpc: received unexpected payload format %d", flag)
 	}
 	compressor := encoding.GetCompressor(from.RecvCompress())
-	if compressor == nil { // gRPC has refused unknown ones
+	if compressor == nil { // gRPC has already rejected unknown encodings
 		return nil, status.Error(codes.Internal, "grpc: compressed flag set with identity or empty encoding")
 	}
 	return compressor, nil
 }
 
-// readStatus is the status for an error in the middle of a message.
+// readStatus returns the gRPC status for a read error in the middle of a message.
 func readStatus(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return status.Error(codes.Internal, io.ErrUnexpectedEOF.Error())
@@ -99,8 +103,9 @@ func readStatus(err error) error {
 	return status.Convert(err).Err()
 }
 
-// read returns a message's bytes, which the caller frees also after an error. For a single message it waits for the end
-// of the input too, or a client that stalled just before that would keep its memory.
+// read returns a message's bytes, which the caller must free, also after an error. If single is set, read also waits
+// for the end of the input, as a part of the same admission.Upload. Otherwise a client that stalled just before the end
+// of its input could not be interrupted, and would keep its memory.
 func (in *Request) read(from transportStream, length int, single bool) (data mem.BufferSlice, err error) {
 	if length <= frameBytes {
 		data, err = from.Read(length)
@@ -129,7 +134,8 @@ func (in *Request) read(from transportStream, length int, single bool) (data mem
 	return data, err
 }
 
-// announce begins an upload, or notes that the request is refused.
+// announce registers a large request as an admission.Upload. If the request does not fit into memory, announce sets
+// in.refusal instead.
 func (in *Request) announce(from transportStream, length int) (upload *admission.Upload) {
 	in.reservation = in.Session.Reservation(in.Kind)
 	in.expected = true
@@ -139,9 +145,12 @@ func (in *Request) announce(from transportStream, length int) (upload *admission
 	return upload
 }
 
-// readInSteps charges what has arrived and the step that it waits for, which is a frame. Beyond two flow-control
-// windows the steps double: only a long read widens the window, and a huge request would take a round trip for each.
-// They stay short in time, because an upload shows progress only between them.
+// readInSteps reads a large message in steps. Before each step, it reserves memory for what has arrived and for that
+// step.
+//
+// A step is one frame at first. After two flow-control windows of data, the steps double in size. gRPC widens the
+// window only for a long read, so with small steps a huge request would need a round trip for each window. The steps
+// shrink again when they take too long, because the upload's progress is recorded only between steps.
 func (in *Request) readInSteps(from transportStream, length int, upload *admission.Upload) (mem.BufferSlice, error) {
 	data, err := from.Read(frameBytes - len(in.header))
 	step, began := frameBytes, time.Now()

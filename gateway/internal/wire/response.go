@@ -11,7 +11,8 @@ import (
 	"troupe/proto"
 )
 
-// Header is a ResponseHeader by value: it is made once per response, and encoding it by hand saves the message.
+// Header has the fields of a ResponseHeader as a plain value. Every response needs a header, and encoding this value
+// directly avoids allocating a protobuf message.
 type Header struct {
 	Cluster  proto.ClusterID
 	Member   proto.MemberID
@@ -48,7 +49,7 @@ const (
 // prefixBytesOnStack is space for a header and the fields of a watch response with an ordinary reason.
 const prefixBytesOnStack = 256
 
-// append appends the header as field 1 of a response. A header never exceeds 127 bytes, so that its length is one byte
+// append appends the header as field 1 of a response. A header never exceeds 127 bytes, so its length takes one byte
 // and can be filled in afterwards.
 func (h Header) append(b []byte) []byte {
 	b = append(b, fieldHeader<<3|byte(protowire.BytesType), 0)
@@ -61,8 +62,8 @@ func (h Header) append(b []byte) []byte {
 	return b
 }
 
-// AppendUint appends a varint field, or nothing for zero, as proto3 has it. A negative int64 is given as its
-// two's complement.
+// AppendUint appends a varint field. As in proto3, it appends nothing if v is zero. Pass a negative int64 as its two's
+// complement.
 func AppendUint(b []byte, field protowire.Number, v uint64) []byte {
 	if v == 0 {
 		return b
@@ -71,24 +72,25 @@ func AppendUint(b []byte, field protowire.Number, v uint64) []byte {
 	return protowire.AppendVarint(b, v)
 }
 
-// Response is spliced from encoded pieces: its header, a few fields, and the body as the actor made it.
-// Whoever encodes it calls the body's Release. It is encoded exactly once.
+// Response is a response that is assembled from parts: a header, a few fields, and a body that an actor has already
+// encoded. A Response must be encoded exactly once, and whoever encodes it calls the body's Release.
 type Response struct {
 	Header Header
-	// Frame holds the fields of a watch response, nil for all others.
+	// Frame has the fields of a watch response. It is nil for other responses.
 	Frame *upstream.WatchFrame
-	// Prefix, if not nil, stands in front of the body instead of header and frame.
+	// Prefix, if it is not nil, is sent before the body in place of Header and Frame.
 	Prefix []byte
 	Body   proto.Body
-	// More are further bodies that follow body, of a range that was read in pieces.
+	// More are further bodies that follow Body, for a range that was read in chunks.
 	More []proto.Body
-	// Count is what a range found or a deletion deleted, where that is known without decoding; for the log.
+	// Count is the number of keys that a range has found or a deletion has deleted, if that is known without decoding the
+	// body. It is used for logging.
 	Count int64
-	// Reservation is the reservation for the bodies; nil for a small response.
+	// Reservation is the memory that is reserved for the bodies. It is nil for a small response.
 	Reservation *admission.Reservation
 }
 
-// Len is the length of the bodies.
+// Len returns the total length of Body and More.
 func (a *Response) Len() int {
 	n := a.Body.Len()
 	for i := range a.More {
@@ -109,7 +111,7 @@ func (a *Response) Release() {
 	}
 }
 
-// prefix appends everything in front of the body.
+// prefix appends the encoded header and watch fields to b. If Prefix is set, it returns Prefix instead.
 func (a *Response) prefix(b []byte) []byte {
 	if a.Prefix != nil {
 		return a.Prefix
@@ -146,7 +148,7 @@ func appendChunks(b []byte, chunks [][]byte) []byte {
 	return b
 }
 
-// Decode consumes a response within the process.
+// Decode decodes the response for a caller in this process, and releases the response's memory.
 func (a *Response) Decode(into protobuf.Message) error {
 	defer a.Reservation.Release()
 	defer a.Release()
@@ -159,8 +161,9 @@ func (h Header) RangePrefix(more bool, count int64) []byte {
 	return AppendUint(AppendUint(b, fieldRangeMore, protowire.EncodeBool(more)), fieldRangeCount, uint64(count))
 }
 
-// Send sends a response, and releases its budget if the call has ended. grpc-go never frees a message that is
-// queued just after its stream was reset; it cancels the stream's context before that.
+// Send sends a response, and releases the response's memory reservation if the call has ended. That prevents a leak:
+// grpc-go never frees a message that is queued just after its stream was reset. The stream's context is always canceled
+// by then, so Send can detect that case.
 func Send(stream grpc.ServerStream, m any) error {
 	err := stream.SendMsg(m)
 	if a, ok := m.(*Response); ok && a.Reservation != nil && (err != nil || stream.Context().Err() != nil) {
@@ -169,8 +172,9 @@ func Send(stream grpc.ServerStream, m any) error {
 	return err
 }
 
-// KeyCount looks for the count in the encoded response to a request: that of a range, or of the deleted keys. It looks
-// at small answers only; large ones know their count.
+// KeyCount returns the number of keys that the range or deletion in has found or deleted, according to its response
+// out. It returns 0 for a put or a transaction, and -1 for other requests. It parses only small responses. For a large
+// response it returns out.Count.
 func KeyCount(in protobuf.Message, out *Response) int64 {
 	var field protowire.Number
 	switch in.(type) {

@@ -11,27 +11,30 @@ import (
 )
 
 const (
-	// pooledBytesMin is the capacity above which grpc-go returns a buffer to its pool, and so tells that it was written.
-	// Smaller pieces are also cheaper to copy than to pass on one by one.
+	// pooledBytesMin is the capacity above which grpc-go returns a written buffer to its pool. That return is how this
+	// package detects that a buffer was written. Smaller slices cannot be tracked, and are also cheaper to copy than to
+	// pass to gRPC one by one.
 	pooledBytesMin = 1 << 10
-	// chunkBytes is the size of the store's pooled pieces, and the step in which a client is seen to read.
+	// chunkBytes is the size of the store's pooled buffers. It is also the granularity at which a client's progress in
+	// reading a response is observed.
 	chunkBytes = 64 << 10
 	// copiedBytesMax is the size up to which a response is always copied.
 	copiedBytesMax = chunkBytes / 2
 )
 
-// buffers has close size classes, so that an unsent response takes little more than is reserved for it. gRPC's own pool
-// has nothing between 32 KiB and 1 MiB.
+// buffers is a pool with closely spaced size classes, so that an unsent response takes little more memory than is
+// reserved for it. gRPC's own pool has no size class between 32 KiB and 1 MiB.
 var buffers = mem.NewTieredBufferPool(2<<10, 3<<10, 4<<10, 6<<10, 8<<10, 12<<10, 16<<10, 24<<10, 36<<10, 48<<10,
 	chunkBytes)
 
-// splice encodes a response. A small one is copied. The bodies of a large one are lent to gRPC, so that watch streams
-// share their events; each body and its part of the reservation are released when gRPC has written it.
+// splice encodes a response for gRPC. A small response is copied. The bodies of a large response are passed to gRPC
+// without a copy, so that watch streams can share the bytes of an event. Each body, and its part of the reservation, is
+// released once gRPC has written it.
 func (a *Response) splice() mem.BufferSlice {
 	var space [prefixBytesOnStack]byte
 	prefix := a.prefix(space[:0])
 	size := len(prefix) + a.Len()
-	// A pooled body below chunkBytes would pin more than its size.
+	// A pooled body that is smaller than chunkBytes is copied, because it would keep a whole pooled buffer in use.
 	if a.Reservation != nil && (size > chunkBytes || size > copiedBytesMax && a.Body.Release == nil) {
 		if a.Frame != nil {
 			a.Reservation.Share(lentParts(a.Body.Pieces))
@@ -55,8 +58,9 @@ func (a *Response) splice() mem.BufferSlice {
 	return mem.BufferSlice{mem.NewBuffer(b, pool)}
 }
 
-// ChargeApplied takes the reservation of a response to a write, which cannot wait for memory. Its large values are lent
-// to gRPC, so they are charged once for all responses that hold them.
+// ChargeApplied sets the memory reservation of the response to a write. The write has already been applied, so
+// ChargeApplied does not wait for memory. Large values are passed to gRPC without a copy, so each is charged only once,
+// however many responses contain it.
 func (a *Response) ChargeApplied(from *admission.Reserver) {
 	if size := a.Len(); size > chunkBytes {
 		a.Reservation = from.TakeShared(size, lentParts(a.Body.Pieces))
@@ -65,7 +69,7 @@ func (a *Response) ChargeApplied(from *admission.Reserver) {
 	}
 }
 
-// lentParts names the pieces that lend does not copy.
+// lentParts returns the chunks that lend passes to gRPC without copying them.
 func lentParts(chunks [][]byte) (parts []admission.Part) {
 	for _, chunk := range chunks {
 		if len(chunk) > pooledBytesMin {
@@ -75,8 +79,12 @@ func lentParts(chunks [][]byte) (parts []admission.Part) {
 	return parts
 }
 
-// lend appends a body to out. Runs of small pieces are copied, and so is a small last piece. Any other small piece is
-// safe without being tracked, because gRPC writes it before the large one that follows.
+// lend appends a body to out, mostly without copying it. The body and its part of the reservation are released once
+// gRPC has written it.
+//
+// gRPC reports a write only for slices above pooledBytesMin. So consecutive small slices are copied, and so is a small
+// last slice. A single small slice before a large slice needs no copy, because gRPC writes it before the large slice,
+// whose write is tracked.
 func lend(out mem.BufferSlice, body proto.Body, reservation *admission.Reservation) mem.BufferSlice {
 	l := &loan{reservation: reservation, release: body.Release, bytes: body.Len()}
 	l.unwritten.Store(1)
@@ -112,7 +120,8 @@ func lend(out mem.BufferSlice, body proto.Body, reservation *admission.Reservati
 	return out
 }
 
-// loan is a body that gRPC holds. It is the mem.BufferPool of its pieces, to learn when they are written.
+// loan tracks a body that gRPC has yet to write. It acts as the mem.BufferPool of the body's slices, so that gRPC calls
+// Put for each slice that it has written.
 type loan struct {
 	reservation *admission.Reservation
 	release     func()
@@ -120,7 +129,7 @@ type loan struct {
 	unwritten   atomic.Int32
 }
 
-// Get implements mem.BufferPool. The buffer is returned through pooledLoan.
+// Get implements mem.BufferPool. The buffer must be returned with pooledLoan.Put.
 func (l *loan) Get(length int) *[]byte {
 	l.unwritten.Add(1)
 	return buffers.Get(length)
@@ -142,7 +151,8 @@ func (l *loan) done() {
 	l.reservation.Shrink(int64(l.bytes))
 }
 
-// pooledLoan is a loan as the pool of copies, which are reused.
+// pooledLoan is the mem.BufferPool for the parts of a loan that were copied. Unlike loan, it returns each written
+// buffer to the pool for reuse.
 type pooledLoan struct{ *loan }
 
 // Put implements mem.BufferPool.

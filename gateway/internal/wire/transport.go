@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// transportWrite is Write(header, data, options) of grpc-go's transport stream. No interface can describe it, because
-// the type of its options is internal to gRPC.
+// transportWrite calls the method Write(header, data, options) of grpc-go's transport stream by reflection. An
+// interface cannot declare that method, because the type of options is internal to gRPC.
 type transportWrite struct{ method reflect.Value }
 
 // transportOf returns the transport stream of a call and the name of its compression, or nil for a JSON call.
@@ -33,7 +33,7 @@ func writeOf(transport grpc.ServerTransportStream) transportWrite {
 	return transportWrite{reflect.ValueOf(transport).MethodByName("Write")}
 }
 
-// call queues bytes for the client, and frees data.
+// call queues a message with the given gRPC header for the client, and frees data.
 func (w transportWrite) call(header []byte, data mem.BufferSlice) error {
 	defer data.Free()
 	options := reflect.New(w.method.Type().In(2).Elem())
