@@ -14,39 +14,42 @@ import (
 	"troupe/storeactor"
 )
 
-// Call is one Lock or Campaign.
+// Call is the state machine of one Lock or Campaign call. The package comment has the numbered rules that it follows.
 type Call struct {
 	name, value []byte
 	campaign    bool
 	lease       int64
-	// granted says that the lease was granted for this call.
+	// granted is set if this call has granted the lease itself, because the caller brought none.
 	granted bool
 	queue   queue
 
-	// state takes the next result.
+	// state is the function that handles the result of the current step.
 	state func(Result) Step
 	place place
-	// joined is the header of the join, and nil unless that has succeeded.
+	// joined is the response header of the transaction that joined the queue. It is nil until that transaction has
+	// succeeded.
 	joined *pb.ResponseHeader
-	// found says that another call has created the key.
+	// found is set if the lease's key already existed, because another call had created it.
 	found bool
 
-	// failure is why the call fails, and nil until then.
+	// failure is the error with which the call fails. It is nil until the call fails.
 	failure   error
 	responded bool
 	// failedCleanups counts the withdrawals and revocations that have failed.
 	failedCleanups int
 }
 
-// place is what a call knows about its lease's key. It is empty before the join, and once the key is gone.
+// place is a call's information about its lease's key in the queue. It is the zero value before the call has joined the
+// queue, and after the key is gone.
 type place struct {
 	// created is the key's create revision.
 	created int64
-	// written is the revision of the write that entitles this call to withdraw the key, or 0.
+	// written is the revision of this call's last write to the key. The call may withdraw the key only while that is the
+	// key's ModRevision. If written is 0, the call must not withdraw the key.
 	written int64
-	// createdBehind says that this call has created the key, and that another one was in the queue then.
+	// createdBehind is set if this call has created the key while another key was in the queue.
 	createdBehind bool
-	// first says that the key was seen first in the queue.
+	// first is set once the call has seen the key at the front of the queue.
 	first bool
 }
 
@@ -57,21 +60,22 @@ func Lock(r *proto.LockRequest) *Call {
 	return c
 }
 
-// Campaign begins a Campaign call. A candidate whose lease already has a key changes that key's value.
+// Campaign begins a Campaign call. If the candidate's lease already has a key in the queue, the call updates that key's
+// value.
 func Campaign(r *proto.CampaignRequest) *Call {
 	c := &Call{name: r.Name, lease: r.Lease, value: r.Value, campaign: true}
 	c.state = c.start
 	return c
 }
 
-// Next takes the result of the last step and returns the next one. The first result is empty.
+// Next takes the result of the previous step and returns the next step. The first call takes an empty Result.
 func (c *Call) Next(r Result) Step {
 	if r.Left != nil && errors.Is(r.Err, raftactor.ErrNeverProposed) {
 		r.Err = r.Left
 	}
 	step := c.state(r)
 	if r.Left != nil && c.failure == nil && !c.responded {
-		// The state has noted what the last step did. Nothing more is written for this caller, except to clean up.
+		// c.state has recorded the effect of the last step. The caller has left, so any further write is only to clean up.
 		step = c.fail(r.Left)
 	}
 	c.responded = c.responded || step.Action == Respond
@@ -95,7 +99,7 @@ func (c *Call) onGranted(r Result) Step {
 	return c.join()
 }
 
-// join is rule 1.
+// join returns the step that adds the lease's key to the queue (rule 1 in the package comment).
 func (c *Call) join() Step {
 	c.queue = newQueue(c.name, strconv.FormatInt(c.lease, 16))
 	c.state = c.onJoined
@@ -115,7 +119,7 @@ func (c *Call) onJoined(r Result) Step {
 	return c.waitBehind(ahead, c.joined)
 }
 
-// onFound goes on with a key that another call has created.
+// onFound continues after a join that found the key already created by another call.
 func (c *Call) onFound(r Result) Step {
 	own, first := keyAt(r.Txn, 0), keyAt(r.Txn, 1)
 	c.found = true
@@ -127,7 +131,8 @@ func (c *Call) onFound(r Result) Step {
 	return c.ownOrReadPosition(c.joined)
 }
 
-// noteWrite is rule 3.
+// noteWrite records this call's write to a key that another call has created. If the caller has left meanwhile, the
+// write does not entitle the call to withdraw the key (rule 3 in the package comment).
 func (c *Call) noteWrite(r Result) {
 	c.place.written = 0
 	if r.Left == nil {
@@ -154,7 +159,8 @@ func (c *Call) onValueChanged(r Result) Step {
 	return c.vanished()
 }
 
-// ownOrReadPosition goes on after a write to a key that the call has found.
+// ownOrReadPosition continues after a write to a key that another call has created. It responds if the key is first in
+// the queue, and otherwise reads the key's position.
 func (c *Call) ownOrReadPosition(at *pb.ResponseHeader) Step {
 	if c.place.first {
 		return c.own(at)
@@ -162,7 +168,8 @@ func (c *Call) ownOrReadPosition(at *pb.ResponseHeader) Step {
 	return c.readPosition()
 }
 
-// readPosition asks the quorum, so that a member that is cut off announces no turn to a lease that has ended.
+// readPosition returns the step that reads the key's position in the queue. The read is linearizable. Otherwise a
+// member that is cut off from the cluster could grant the lock to a lease that has already ended.
 func (c *Call) readPosition() Step {
 	c.state = c.onLooked
 	return Step{Action: Read, Txn: c.queue.readPosition(c.place.created)}
@@ -179,14 +186,16 @@ func (c *Call) onLooked(r Result) Step {
 	return c.waitBehind(keyAt(r.Txn, 1), r.Txn.GetHeader())
 }
 
-// vanished is rule 4.
+// vanished handles a key that was deleted while the call was using it. The call will fail, but first looks up the lease
+// to choose the error (rule 4 in the package comment).
 func (c *Call) vanished() Step {
 	c.place = place{}
 	c.state = c.onLeaseSought
 	return Step{Action: FindLease, Lease: c.lease}
 }
 
-// onLeaseSought takes a lease for alive if the question has failed.
+// onLeaseSought fails the call after the lookup of its lease. If the lookup itself has failed, the lease is assumed to
+// be alive.
 func (c *Call) onLeaseSought(r Result) Step {
 	if !errors.Is(r.Err, storeactor.ErrLeaseNotFound) {
 		return c.fail(rpcerr.ErrWaiterDeleted)
@@ -198,8 +207,9 @@ func (c *Call) onLeaseSought(r Result) Step {
 	return c.fail(rpcerr.ErrLockExpired)
 }
 
-// waitBehind waits for the key that was just ahead at a header's revision, if there was one. It also watches the own
-// key, to learn at once that the lease has ended.
+// waitBehind waits for the deletion of ahead, which is the key directly before the call's key at the revision of at. It
+// also watches the call's own key, to notice at once when the lease ends. If ahead is nil, the call's key is first, and
+// waitBehind responds with success.
 func (c *Call) waitBehind(ahead *mvccpb.KeyValue, at *pb.ResponseHeader) Step {
 	if ahead == nil {
 		c.place.first = true
@@ -217,7 +227,8 @@ func (c *Call) onWatched(r Result) Step {
 	return c.readPosition()
 }
 
-// own answers that the lease owns the lock. As in etcd, a Campaign has the header of its join.
+// own responds that the lease owns the lock, or leads the election. As in etcd, the response to a Campaign has the
+// header of the transaction that joined the queue.
 func (c *Call) own(at *pb.ResponseHeader) Step {
 	if c.campaign {
 		at = c.joined

@@ -10,8 +10,9 @@ import (
 	"troupe/storeactor"
 )
 
-// A cleanup that fails is repeated after a delay that doubles. The delays add up to 53 s, which outlasts elections,
-// restarts and most leases. After that, the key goes with its lease.
+// A cleanup, which withdraws the key or revokes the lease, is retried after a failure, with a delay that doubles each
+// time. The delays add up to 53 s, which is longer than elections, restarts and most leases. If all attempts fail, the
+// key is deleted when its lease ends.
 const (
 	cleanupsMax       = 12
 	cleanupDelayFirst = 100 * time.Millisecond
@@ -23,19 +24,20 @@ func outcomeUnknown(err error) bool {
 	return errors.Is(err, raftactor.ErrTimeout) || errors.Is(err, raftactor.ErrTimeoutLeaderFail)
 }
 
-// fail ends the call with an error. The caller waits for one attempt to clean up, but not for repeats.
+// fail ends the call with an error. The caller's response waits for the first attempt to clean up, but not for retries.
 func (c *Call) fail(err error) Step {
 	c.failure = err
 	if c.joined == nil && outcomeUnknown(err) {
-		// The caller has waited for a whole request timeout already.
+		// Respond before the cleanup, because the caller has already waited for a whole request timeout.
 		return c.respondThen(c.cleanUp)
 	}
 	return c.cleanUp()
 }
 
-// respondThen gives the caller its error, unless it has it already, and goes on with next.
+// respondThen sends the call's error to the caller, unless the caller already has a response, and continues with next.
 //
-// A refusal promises that the keys are as before the call. It becomes a timeout if they are not.
+// Some errors (see rpcerr.IsRefusal) promise the client that the call has changed no key. If the lease's key may still
+// be in the queue, such an error is replaced with ErrTimeout, which means that the outcome is unknown.
 func (c *Call) respondThen(next func() Step) Step {
 	if c.responded {
 		return next()
@@ -64,14 +66,15 @@ func (c *Call) onRevoked(r Result) Step {
 		c.place = place{}
 		return c.finish()
 	case rpcerr.IsDenial(r.Err):
-		// The caller has lost its access, and only a withdrawal can do without it.
+		// The caller has lost its access, so the revocation cannot succeed. A withdrawal can, because it falls back to root.
 		c.granted = false
 		return c.withdraw()
 	}
 	return c.repeatCleanup(r.Err)
 }
 
-// withdraw is rule 2. It proposes nothing if the call knows that the transaction would delete nothing.
+// withdraw returns the step that deletes the call's key from the queue, under rule 2 in the package comment. It skips
+// that step if the transaction would certainly delete nothing.
 func (c *Call) withdraw() Step {
 	p := c.place
 	if p.written == 0 || p.first && !p.createdBehind {
@@ -91,7 +94,8 @@ func (c *Call) onWithdrawn(r Result) Step {
 	return c.finish()
 }
 
-// repeatCleanup tries again, which is safe whatever has become of the last attempt.
+// repeatCleanup retries a cleanup that has failed, unless the error is permanent or the attempts are used up. A retry
+// is safe whether or not the previous attempt was applied.
 func (c *Call) repeatCleanup(err error) Step {
 	c.failedCleanups++
 	denied := rpcerr.IsDenial(err) && !errors.Is(err, authactor.ErrOldRevision)

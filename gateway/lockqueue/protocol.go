@@ -8,44 +8,46 @@ import (
 	"troupe/proto"
 )
 
-// Action says what a Step asks for.
+// Action is the kind of operation that a Step requests.
 type Action string
 
 // The actions. Only Grant, Write, Read, Watch and FindLease may be cut short because the caller has left.
 const (
-	// Grant grants a lease for a caller that has brought none.
+	// Grant grants a lease for a caller that has not supplied one.
 	Grant Action = "grant"
-	// Write proposes Txn. If the caller leaves, it is dropped while it is still on this member, and awaited otherwise.
+	// Write proposes Txn. If the caller leaves before the proposal has left this member, the proposal is dropped. If the
+	// caller leaves later, the step still waits for the outcome.
 	Write Action = "write"
 	// Read runs Txn as a linearizable read.
 	Read Action = "read"
-	// Watch waits until one of Watches has an event, or may have missed one.
+	// Watch waits until one of Watches delivers an event, or may have missed an event.
 	Watch Action = "watch"
-	// FindLease asks whether Lease exists. If it does not, the error is storeactor.ErrLeaseNotFound.
+	// FindLease checks whether Lease exists. If it does not, the result's error is storeactor.ErrLeaseNotFound.
 	FindLease Action = "find lease"
-	// Withdraw proposes Txn after Delay.
+	// Withdraw waits for Delay, and then proposes Txn, which removes the call's key from the queue.
 	Withdraw Action = "withdraw"
 	// Revoke revokes Lease after Delay.
 	Revoke Action = "revoke"
-	// Respond gives the caller Owner or Err. It comes once. Withdraw and Revoke may follow it.
+	// Respond sends Owner or Err to the caller. It occurs once in each call. Withdraw and Revoke steps may follow it.
 	Respond Action = "answer"
 	// Done ends the call.
 	Done Action = "done"
 )
 
-// Step is one effect of a Call.
+// Step is an operation that a Call needs to have executed.
 type Step struct {
 	Action  Action
 	Txn     *pb.TxnRequest
 	Watches []*pb.WatchCreateRequest
 	Lease   int64
-	// Delay is set only after the Respond. A member that stops meanwhile may drop the call.
+	// Delay is the time to wait before the step. Only steps after the Respond step have a delay. A member that stops
+	// during the delay may drop the call.
 	Delay time.Duration
-	// Key is the one that a Withdraw may delete. Permitted says that the caller has been allowed to write it. Only then
-	// may the Withdraw fall back to root.
+	// Key is the key that a Withdraw step may delete. Permitted is set if the caller has been allowed to write that key.
+	// Only then may the Withdraw step be retried as root after a denial.
 	Key       []byte
 	Permitted bool
-	// Owner has the key and the header for a Lock too.
+	// Owner is the successful response. A Lock call uses this type too, for its key and header.
 	Owner *proto.CampaignResponse
 	Err   error
 }
@@ -53,9 +55,9 @@ type Step struct {
 // Result is the outcome of a Step.
 type Result struct {
 	Txn *pb.TxnResponse
-	// Lease is the one that was granted.
+	// Lease is the lease that a Grant step has granted.
 	Lease int64
 	Err   error
-	// Left is why the caller no longer waits, or nil if it does.
+	// Left is the reason why the caller has stopped waiting, or nil if the caller is still waiting.
 	Left error
 }

@@ -9,8 +9,8 @@ import (
 	"troupe/proto"
 )
 
-// queue builds the transactions of one key. The layout is that of clientv3's concurrency package: the name, a slash,
-// and the lease in lower-case hex.
+// queue builds the transactions for one lease's key in the queue of a lock or an election. The key has the same format
+// as in clientv3's concurrency package: the name, a slash, and the lease ID in lower-case hex.
 type queue struct{ prefix, end, key []byte }
 
 func newQueue(name []byte, lease string) queue {
@@ -18,8 +18,9 @@ func newQueue(name []byte, lease string) queue {
 	return queue{prefix: prefix, end: slices.Concat(name, []byte{'/' + 1}), key: slices.Concat(prefix, []byte(lease))}
 }
 
-// join creates the key and returns the one just ahead. If the key exists, it returns that and the first one, and
-// rewrites it unchanged.
+// join returns the transaction that joins the queue. If the lease's key does not exist, the transaction reads the last
+// key of the queue and then creates the lease's key. If the key exists, the transaction reads that key and the first
+// key of the queue, and rewrites the lease's key unchanged.
 func (q queue) join(value []byte, lease int64) *pb.TxnRequest {
 	first := &pb.RangeRequest{Key: q.prefix, RangeEnd: q.end, Limit: 1, KeysOnly: true,
 		SortOrder: pb.RangeRequest_ASCEND, SortTarget: pb.RangeRequest_CREATE}
@@ -31,25 +32,26 @@ func (q queue) join(value []byte, lease int64) *pb.TxnRequest {
 	}
 }
 
-// changeValue only returns the key if that was written after a revision. So it cannot overwrite a later call's value,
-// however late it is applied.
+// changeValue returns a transaction that sets the key's value if the key's ModRevision is still modified. Otherwise the
+// transaction only reads the key. So it cannot overwrite the value of a later call, however late it is applied.
 func (q queue) changeValue(modified int64, value []byte, lease int64) *pb.TxnRequest {
 	txn := onlyIf(q.modifiedAt(modified), putOp(&pb.PutRequest{Key: q.key, Value: value, Lease: lease}))
 	txn.Failure = []*pb.RequestOp{q.ownOp()}
 	return txn
 }
 
-// readPosition returns the key and the one just ahead.
+// readPosition returns a transaction that reads the lease's key and the key directly before it in the queue.
 func (q queue) readPosition(created int64) *pb.TxnRequest {
 	return &pb.TxnRequest{Success: []*pb.RequestOp{q.ownOp(), rangeOp(q.ahead(created))}}
 }
 
-// withdrawal deletes the key if rule 2 allows it. Its second response has the key that is left. It has no put, so
-// NOSPACE does not refuse it.
+// withdrawal returns a transaction that deletes the key if rule 2 in the package comment allows that. Its second
+// operation reads the key, to show whether the key still exists. The transaction has no put, so it also works during a
+// NOSPACE alarm.
 func (q queue) withdrawal(p place) *pb.TxnRequest {
 	deletion := deleteOp(q.key)
 	if !p.createdBehind {
-		// A comparison over a range must hold for every key in it.
+		// A comparison over a range must hold for every key in the range. So this one holds if no key is older than ours.
 		isFirst := &pb.Compare{Key: q.prefix, RangeEnd: q.end, Target: pb.Compare_CREATE, Result: pb.Compare_GREATER,
 			TargetUnion: &pb.Compare_CreateRevision{CreateRevision: p.created - 1}}
 		deletion = txnOp(&pb.TxnRequest{Compare: []*pb.Compare{isFirst}, Failure: []*pb.RequestOp{deletion}})
@@ -63,7 +65,7 @@ func Proclaim(leader *proto.LeaderKey, value []byte) *pb.TxnRequest {
 	return onlyIf(createdAt(leader.Key, leader.Rev), putOp(put))
 }
 
-// Resign returns the transaction that deletes a leader's key, but no later key of the same name.
+// Resign returns the transaction that deletes a leader's key, unless the key has been deleted and created again since.
 func Resign(leader *proto.LeaderKey) *pb.TxnRequest {
 	return onlyIf(createdAt(leader.Key, leader.Rev), deleteOp(leader.Key))
 }
