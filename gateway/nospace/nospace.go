@@ -1,5 +1,5 @@
-// Package nospace raises a member's NOSPACE alarm, for the gateway that refuses a write and for the store that has
-// applied one beyond the quota.
+// Package nospace raises a member's NOSPACE alarm. The gateway uses it when it rejects a write that would exceed the
+// backend quota, and the store uses it when an applied write has exceeded the quota.
 package nospace
 
 import (
@@ -11,22 +11,23 @@ import (
 	"troupe/proto"
 )
 
-// Alarm is safe for concurrent use.
+// Alarm raises the NOSPACE alarm of one member. It is safe for concurrent use.
 type Alarm struct {
 	Member proto.MemberID
-	// Propose proposes a request, whose ID it fills in, and calls done once with the result. It may wait.
+	// Propose sets the request's ID, proposes the request, and calls done once with the result. It may block.
 	Propose func(r *pb.InternalRaftRequest, done func(error))
-	// Note is told the ID of each request, so that --quota-auto-disarm knows its alarm.
+	// Note is called with the ID of each alarm request, so that --quota-auto-disarm can recognize an alarm that the quota
+	// has raised.
 	Note func(proto.RequestID)
-	// QuotaBytes is for the log.
+	// QuotaBytes is the backend quota. It is used only in a log message.
 	QuotaBytes int64
 	Log        zerolog.Logger
 
 	raising atomic.Bool
 }
 
-// Raise proposes the alarm, unless a proposal is under way: at a full quota every write comes here, and an alarm each
-// would fill the log. It waits as long as Propose does.
+// Raise proposes the alarm, unless an earlier proposal is still in flight. Once the quota is reached, every write calls
+// Raise, and a proposal for each would fill the log. Raise blocks for as long as Propose does.
 func (a *Alarm) Raise() {
 	if !a.raising.CompareAndSwap(false, true) {
 		return
@@ -40,5 +41,5 @@ func (a *Alarm) Raise() {
 		}
 		a.raising.Store(false)
 	})
-	a.Note(proto.RequestID(request.GetHeader().GetID())) // after an error too: the alarm may still be raised
+	a.Note(proto.RequestID(request.GetHeader().GetID())) // even a failed proposal may still raise the alarm
 }
