@@ -1,3 +1,3 @@
-// Package serving is what handlers read and wait on to learn whether this member serves clients. The member actor
-// decides that, and publishes it here.
+// Package serving tells RPC handlers whether this member can serve clients, and lets them wait until it can. The member
+// actor makes that decision, and publishes it in a State.
 package serving

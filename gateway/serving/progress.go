@@ -10,16 +10,17 @@ import (
 // Behind reports whether the member cannot keep up with the cluster.
 func (s *State) Behind() bool { return s.published.Load().Behind }
 
-// KeepingUp returns a context that ends when the member is behind, with ErrTryElsewhere as its cause.
+// KeepingUp returns a context that is canceled with the cause ErrTryElsewhere when the member falls behind.
 func (s *State) KeepingUp() context.Context { return s.published.Load().keepingUp }
 
-// EndWhenBehind ends a stream or a wait with ErrTryElsewhere when the member is behind, until stop is called.
+// EndWhenBehind calls end with ErrTryElsewhere once the member is behind the cluster, unless stop is called first.
 func (s *State) EndWhenBehind(end context.CancelCauseFunc) (stop func() bool) {
 	return context.AfterFunc(s.KeepingUp(), func() { end(ErrTryElsewhere) })
 }
 
-// EndRenewalsWhenBehind is EndWhenBehind, but leaves a stream that opens on such a member the request timeout.
-// Renewals are forwarded to the leader, so a client that knows no other member keeps its leases, however far away the
+// EndRenewalsWhenBehind is EndWhenBehind for a keepalive stream. If the member is already behind when the stream opens,
+// the stream is ended only after the request timeout, and not at once. Renewals are forwarded to the leader, so they
+// work on a member that is behind. A client that has no other endpoint thus keeps its leases, however far away the
 // leader is.
 func (s *State) EndRenewalsWhenBehind(end context.CancelCauseFunc) (stop func() bool) {
 	if !s.Behind() {
@@ -28,8 +29,9 @@ func (s *State) EndRenewalsWhenBehind(end context.CancelCauseFunc) (stop func() 
 	return time.AfterFunc(s.cfg.RequestTimeout, func() { end(ErrTryElsewhere) }).Stop
 }
 
-// LimitWait runs a wait for an index that is part of a call which began at the given time. The wait fails with
-// ErrTimeout at the request timeout, and with ErrTryElsewhere when a member that is behind or alone redirects it.
+// LimitWait runs wait, which waits for an index to be applied on behalf of a call that started at began. LimitWait
+// fails with ErrTimeout once the call has lasted for the request timeout. It fails with ErrTryElsewhere if the member
+// is behind, or has found no quorum since its start, and Redirects holds for the call.
 func (s *State) LimitWait(ctx context.Context, began time.Time, wait func(context.Context) error) error {
 	if err := s.refuseIfAlone(ctx); err != nil {
 		return err

@@ -9,24 +9,25 @@ import (
 	"troupe/raftactor"
 )
 
-// transferWait is the shortest wait of a call that requires a leader: a transfer takes a round trip and two syncs.
+// transferWait is the minimum time for which RequireLeader waits for a leader. It covers a leadership transfer, which
+// takes a round trip and two syncs.
 const transferWait = 200 * time.Millisecond
 
-// The member actor counts the time without a confirmation by the quorum in ticks.
+// The member actor measures in ticks how long it has been since a quorum last confirmed the leader.
 const (
 	// TicksPerElection is the number of ticks in an election timeout.
 	TicksPerElection = 4
-	// QuorumLostTicks without a confirmation mean that the quorum is lost, if raft has no leader. An election starts
-	// within two timeouts.
+	// QuorumLostTicks is the number of ticks without a confirmation after which the quorum counts as lost, if raft has no
+	// leader. It is more than two election timeouts, the time within which an election starts.
 	QuorumLostTicks = 10
 )
 
 // quorumStream is a stream that ends when the quorum is lost.
 type quorumStream struct {
 	end context.CancelCauseFunc
-	// outlastsQuorum says that it lasts until the leader is lost too.
+	// outlastsQuorum is set if the stream stays open after the quorum is lost, until LeaderLost is true as well.
 	outlastsQuorum bool
-	// graceTicks is the number of ticks that it survives in any case.
+	// graceTicks is the number of calls of Shed that the stream survives in any case.
 	graceTicks int
 }
 
@@ -40,7 +41,8 @@ func (s *State) register(end context.CancelCauseFunc, outlastsQuorum bool) (remo
 	return func() { s.streams.Delete(stream) }
 }
 
-// Shed ends the streams that do not outlast the loss of the quorum. The member actor calls it at each tick then.
+// Shed ends the registered streams with ErrNoLeader. Streams from EndWithoutLeader are ended only once LeaderLost is
+// true. The member actor calls Shed at each tick while the quorum is lost.
 func (s *State) Shed() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,12 +59,13 @@ func (s *State) Shed() {
 
 func (s *State) quorumLost() bool { return s.published.Load().QuorumLost }
 
-// LeaderLost reports whether the member has been without a leader for as long as etcd keeps streams that require one.
+// LeaderLost reports whether the member has had no leader for the time after which etcd ends the streams that require a
+// leader.
 func (s *State) LeaderLost() bool { return s.published.Load().LeaderLost }
 
-// RequireLeader returns ErrNoLeader for a call that asked for a leader when none can be reached. It waits through a
-// leadership transfer, which leaves every member without a leader for a moment. It uses at most half of the caller's
-// time, so that the caller learns the reason and can try another member.
+// RequireLeader returns ErrNoLeader if no leader can be reached. It is for calls whose client has required a leader. It
+// first waits briefly, because a leadership transfer leaves every member without a leader for a moment. The wait takes
+// at most half of the time until the call's deadline, so that the client gets the error in time to try another member.
 func (s *State) RequireLeader(ctx context.Context) error {
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
@@ -88,7 +91,8 @@ func (s *State) RequireLeader(ctx context.Context) error {
 	return ErrNoLeader
 }
 
-// awaitChange waits until the publication or the leader is another, ctx ends, or timeout fires, which may be nil.
+// awaitChange waits until r is replaced by a newer publication, the leader changes, ctx ends, or timeout fires. timeout
+// may be nil.
 func (s *State) awaitChange(ctx context.Context, r *publication, leader proto.MemberID, timeout <-chan time.Time) {
 	s.AwaitingQuorum.Add(1)
 	defer s.AwaitingQuorum.Add(-1)
@@ -109,8 +113,9 @@ func (s *State) AwaitLeader(ctx context.Context) proto.MemberID {
 	return s.cfg.Raft.Status().Leader
 }
 
-// readIndex times a redirected read out early while the quorum is lost, so that it is retried at the next endpoint.
-// Refusing at once would make clients spin, and use up their retries, when no member has a quorum.
+// readIndex gets a read index from raft. While the quorum is lost, a call for which Redirects holds fails after half an
+// election timeout, so that its client retries at the next endpoint. The call does not fail at once, because clients
+// would then spin and use up their retries when no member has a quorum.
 func (s *State) readIndex(ctx context.Context) (proto.Index, error) {
 	if !s.quorumLost() || !s.Redirects(ctx) {
 		index, err := s.cfg.Raft.ReadIndex(ctx)
@@ -143,8 +148,9 @@ func (s *State) afterFunc(d time.Duration, f func()) (stop func() bool) {
 	return s.cfg.Clock.AfterFunc(d, f)
 }
 
-// Linearize waits until the published state holds everything that was acknowledged before the call, for at most
-// the request timeout. It calls confirmed between the read round and the wait for its index.
+// Linearize waits until this member has applied every write that was acknowledged before the call, for at most the
+// request timeout. It calls confirmed after raft has returned the read index, and before it waits for that index to be
+// applied.
 func (s *State) Linearize(ctx context.Context, confirmed func()) error {
 	if s.Behind() && s.Redirects(ctx) {
 		return ErrTryElsewhere
@@ -169,12 +175,14 @@ func (s *State) HasLeader(status *proto.RaftStatus) bool {
 	return status.Leader != 0 && !s.quorumLost()
 }
 
-// EndWithoutQuorum ends a stream as soon as the quorum is lost, until remove is called.
+// EndWithoutQuorum registers a stream, so that end is called as soon as the quorum is lost. remove unregisters the
+// stream.
 func (s *State) EndWithoutQuorum(end context.CancelCauseFunc) (remove func()) {
 	return s.register(end, false)
 }
 
-// EndWithoutLeader ends a stream only when the leader is lost too. It is for streams that clients do not resume.
+// EndWithoutLeader is like EndWithoutQuorum, but ends the stream only once LeaderLost is true as well. It is for
+// streams that clients do not resume.
 func (s *State) EndWithoutLeader(end context.CancelCauseFunc) (remove func()) {
 	return s.register(end, true)
 }

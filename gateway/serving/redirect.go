@@ -13,17 +13,21 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// Redirects reports whether a call that this member cannot serve now is sent elsewhere: by an early refusal, the end of
-// its stream, or GOAWAY. Otherwise the call waits, as on etcd. Ask only once the member is in trouble.
+// Redirects reports whether a call that this member cannot serve now should be sent to another member, by an early
+// error, the end of its stream, or GOAWAY. If not, the call waits, as it would on etcd. The result is meaningful only
+// while the member cannot serve the call.
 //
-// Sending a client away helps only if it follows and another member can serve it. Suppose the network between m1, m2
-// and m3 fails for four seconds. A client that never reopens its keepalive stream loses its lease if m1 ends that
-// stream, and loses nothing if m1 waits.
+// Redirecting helps only if the client retries (see Follows) and another member can serve it. For example, the network
+// between m1, m2 and m3 fails for four seconds. A client that never reopens its keepalive stream loses its lease if m1
+// ends that stream, but loses nothing if m1 lets the stream wait.
 //
-// With a full disk every client is sent away. etcd exits then, which moves those that know another member. So it is
-// if this member will never catch up, because it is detached or stops. It must then accept no write, even as the last.
-//
-// The member's own calls, such as probes and backups, have no metadata. They never wait, because they are repeated.
+// There are three exceptions:
+//   - If this member's disk is full and another member may serve, every client is redirected. etcd exits on a full
+//     disk, which also moves all clients that have another endpoint.
+//   - If this member will never catch up, because it is detached, damaged or stopping, every client is redirected. The
+//     member must then accept no write, even if no other member is left.
+//   - The member's own calls, such as probes and backups, never wait, because they are retried anyway. They are
+//     recognized by having no gRPC metadata.
 func (s *State) Redirects(call context.Context) bool {
 	r := s.published.Load()
 	if r.Behind && (r.Detached || r.Damaged || r.Stopping) {
@@ -36,27 +40,28 @@ func (s *State) Redirects(call context.Context) bool {
 	return (Follows(call) || s.diskFull()) && s.othersMayServe()
 }
 
-// Follows reports whether the caller is known to repeat a refused call, and to reopen an ended stream, at its next
-// endpoint. Only clientv3 is, which names its API version in every call.
+// Follows reports whether the call's client is known to retry a rejected call, or to reopen an ended stream, at its
+// next endpoint. That is known only of clientv3, which is recognized by the API version that it sends with every call.
 //
-// It repeats every unary call after ErrTryElsewhere, and a Snapshot before its first message. It reopens Watch and
-// LeaseKeepAlive. It never repeats RangeStream. Nor does it repeat the calls of the Lock and Election services, which
-// may also have written already.
+// After ErrTryElsewhere, clientv3 retries every unary call, and a Snapshot call that has not had its first message. It
+// also reopens Watch and LeaseKeepAlive streams. It never retries RangeStream. Nor does it retry the calls of the Lock
+// and Election services, which may have written something already.
 func Follows(call context.Context) bool {
 	method, _ := grpc.Method(call)
 	return strings.HasPrefix(method, "/etcdserverpb.") && method != pb.KV_RangeStream_FullMethodName &&
 		len(metadata.ValueFromIncomingContext(call, rpctypes.MetadataClientAPIVersionKey)) > 0
 }
 
-// repeatsWhenUnavailable are the reads that clientv3 repeats after any error with the code Unavailable.
+// repeatsWhenUnavailable lists the reads that clientv3 retries after any error with the code Unavailable.
 var repeatsWhenUnavailable = []string{
 	pb.KV_Range_FullMethodName, pb.Cluster_MemberList_FullMethodName, pb.Maintenance_Alarm_FullMethodName,
 	pb.Lease_LeaseTimeToLive_FullMethodName, pb.Lease_LeaseLeases_FullMethodName, pb.Auth_UserGet_FullMethodName,
 	pb.Auth_UserList_FullMethodName, pb.Auth_RoleGet_FullMethodName, pb.Auth_RoleList_FullMethodName,
 }
 
-// earlyRefusal returns the error for a redirected read that fails early for a reason. clientv3 takes a read-only
-// transaction or a login for a write, and would give the reason to its caller instead of trying the next endpoint.
+// earlyRefusal returns the error for a redirected read that fails early with the error reason. That is usually reason
+// itself. But clientv3 treats some reads as writes, such as a read-only transaction or a login, and would return reason
+// to the application instead of trying the next endpoint. Those calls get ErrTryElsewhere.
 func earlyRefusal(call context.Context, reason error) error {
 	if method, _ := grpc.Method(call); Follows(call) && !slices.Contains(repeatsWhenUnavailable, method) {
 		return ErrTryElsewhere
@@ -68,8 +73,9 @@ func (s *State) diskFull() bool {
 	return s.cfg.Raft.Status().LogFull || s.cfg.DatabaseFull != nil && s.cfg.DatabaseFull()
 }
 
-// othersMayServe is false if no other member can do better. If every quorum needs this member, one can only while this
-// member still takes part, and the other leads or is ahead.
+// othersMayServe reports whether another member may be able to serve a call that this member cannot. That is true if
+// the others may have a quorum without this member. If every quorum needs this member, it is true only while this
+// member is still in contact with a quorum, and either is behind or is not the leader.
 func (s *State) othersMayServe() bool {
 	if s.cfg.OthersMayHaveQuorum == nil || s.cfg.OthersMayHaveQuorum() {
 		return true
@@ -77,7 +83,8 @@ func (s *State) othersMayServe() bool {
 	return s.InContact() && (s.Behind() || !s.cfg.Raft.Status().IsLeader())
 }
 
-// IfRedirected wraps the function that ends a call, so that it does nothing unless Redirects holds at that moment.
+// IfRedirected wraps end, the function that ends a call. The wrapper calls end only if Redirects is true for the call
+// at that time.
 func (s *State) IfRedirected(call context.Context, end context.CancelCauseFunc) context.CancelCauseFunc {
 	return func(cause error) {
 		if s.Redirects(call) {
@@ -86,8 +93,9 @@ func (s *State) IfRedirected(call context.Context, end context.CancelCauseFunc) 
 	}
 }
 
-// RedirectWhenBehind ends a call with ErrTryElsewhere once the member is behind and Redirects holds, until stop is
-// called. It keeps asking, because a member that only lags now may fill its disk or lose its files later.
+// RedirectWhenBehind ends a call with ErrTryElsewhere once the member is behind and Redirects is true, unless stop is
+// called first. While the member is behind, it checks Redirects again after every election timeout, because a member
+// that only lags now may later fill its disk or lose its files.
 func (s *State) RedirectWhenBehind(call context.Context, end context.CancelCauseFunc) (stop func() bool) {
 	w := &behindWatch{state: s, call: call, end: end}
 	w.arm()
@@ -128,8 +136,9 @@ func (w *behindWatch) stop() bool {
 	return w.disarm()
 }
 
-// AwaitDisk holds a call that is not redirected while the WAL's disk is stalled, for at most the request timeout. Raft
-// would refuse it at once, although the disk may return in time.
+// AwaitDisk makes a call wait while the WAL's disk is stalled, for at most the request timeout. It returns at once if
+// Redirects is true for the call. Without the wait, raft would reject the call immediately, although the disk may
+// recover in time.
 func (s *State) AwaitDisk(call context.Context) {
 	stalled := func() bool { return s.cfg.Raft.Status().DiskStalledTicks > 0 }
 	if !stalled() || s.Redirects(call) {
@@ -138,7 +147,8 @@ func (s *State) AwaitDisk(call context.Context) {
 	limited, cancel := context.WithTimeout(call, s.cfg.RequestTimeout)
 	defer cancel()
 	for stalled() && limited.Err() == nil && !s.Draining() {
-		tick := time.After(s.cfg.ElectionTimeout / TicksPerElection) // a sole voter publishes nothing when its disk returns
+		// Poll, because a sole voter publishes no new state when its disk recovers.
+		tick := time.After(s.cfg.ElectionTimeout / TicksPerElection)
 		s.awaitChange(limited, s.published.Load(), s.cfg.Raft.Status().Leader, tick)
 	}
 }

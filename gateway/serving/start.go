@@ -7,19 +7,22 @@ import (
 	"troupe/raftactor"
 )
 
-// connectTimeout is how long gRPC clients wait for a connection's first answer. etcd gives none before it has found a
-// quorum, so that is when their calls fail there.
+// connectTimeout is how long gRPC clients wait for the first response on a new connection. etcd sends no response
+// before it has found a quorum, so on etcd the calls to a starting member fail after this time.
 const connectTimeout = 20 * time.Second
 
-// Alone reports whether the member has failed to find a quorum and is not ready yet. It serves local calls only.
+// Alone reports whether the member has found no quorum since its start, and is not ready. It then serves only local
+// calls, which are calls that need no other member.
 func (s *State) Alone() bool { return s.published.Load().Alone && !s.Ready() }
 
-// AwaitReady waits until the member is ready. It fails if the member drains. The gateway's limits on calls bound those
-// that wait.
+// AwaitReady makes a call wait until the member is ready. It fails if the member is draining. The gateway's limits on
+// concurrent calls bound the number of waiting calls.
 //
-// A member that is alone lets a local call pass, and refuses redirected ones with ErrTryElsewhere. It does that after a
-// pause, so that a client without another member does not use up its retries while the cluster starts. Other
-// calls are refused after connectTimeout, if another member may serve them.
+// If the member is alone, because it has found no quorum since its start, there are three cases:
+//   - A call for which local returns true needs no other member, and proceeds.
+//   - A call for which Redirects is true fails with ErrTryElsewhere after half an election timeout. The pause keeps a
+//     client with no other endpoint from using up its retries while the cluster starts.
+//   - Any other call fails with ErrTryElsewhere after connectTimeout, if another member may serve it.
 func (s *State) AwaitReady(ctx context.Context, local func() bool) error {
 	if !s.Ready() {
 		if err := s.awaitReadyOrAlone(ctx, local); err != nil {
@@ -58,7 +61,8 @@ func (s *State) awaitReadyOrAlone(ctx context.Context, local func() bool) error 
 	}
 }
 
-// refuseIfAlone is for the parts of a local call that turn out to need a quorum.
+// refuseIfAlone is for a call that AwaitReady has let pass as local, but that turns out to need a quorum. If the member
+// is alone, it waits or fails as AwaitReady does for other calls, for at most the request timeout.
 func (s *State) refuseIfAlone(ctx context.Context) error {
 	if !s.Alone() {
 		return nil
@@ -68,12 +72,13 @@ func (s *State) refuseIfAlone(ctx context.Context) error {
 	return s.AwaitReady(ctx, func() bool { return false })
 }
 
-// CannotLogIn reports whether a login, which is an entry, would fail on this member for lack of a quorum or progress.
+// CannotLogIn reports whether a login would fail on this member, because the member is not ready, is behind, or has no
+// quorum. A login needs a raft entry to be committed and applied.
 func (s *State) CannotLogIn() bool {
 	return !s.Ready() || s.Behind() || !s.InContact()
 }
 
-// StartBlocker returns Config.PeerBlocker until the member is ready.
+// StartBlocker returns the result of Config.PeerBlocker while the member is not ready, and "" afterwards.
 func (s *State) StartBlocker() string {
 	if s.cfg.PeerBlocker == nil || s.Ready() {
 		return ""
@@ -81,7 +86,7 @@ func (s *State) StartBlocker() string {
 	return s.cfg.PeerBlocker()
 }
 
-// AwaitedPeer returns Config.AwaitedPeer once the member is ready.
+// AwaitedPeer returns the result of Config.AwaitedPeer once the member is ready, and "" before.
 func (s *State) AwaitedPeer() string {
 	if s.cfg.AwaitedPeer == nil || !s.Ready() {
 		return ""

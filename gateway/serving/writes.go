@@ -5,22 +5,23 @@ import (
 	"time"
 )
 
-// redirectsPerRequestTimeout bounds how fast a client is refused. clientv3 makes 100 attempts, which then last at least
-// two request timeouts.
+// redirectsPerRequestTimeout limits how often AwaitQuorum rejects a retried write within one request timeout. clientv3
+// makes 100 attempts, which therefore last at least two request timeouts.
 const redirectsPerRequestTimeout = 50
 
-// AwaitQuorum holds a write that has not been proposed while this member has no leader or has lost its quorum. It
-// returns nil when the write should be proposed, and ErrTryElsewhere if the quorum is lost and stays so for a moment.
-// Call it only for a client that repeats the write after that error.
+// AwaitQuorum holds back a write, before it is proposed, while this member has no leader or has lost its quorum. It
+// returns nil when the write should be proposed. It returns ErrTryElsewhere if the quorum is still lost after a short
+// pause. Call it only for a client that retries the write after that error.
 //
-// Raft would hold the write too, or forward it to a leader that never gets it, but could not give it back.
+// The write must wait here and not in raft. Raft would also hold the write, or forward it to a leader that never gets
+// it. But raft could not give the write back to be retried at another member.
 func (s *State) AwaitQuorum(ctx context.Context) error {
 	pause := max(s.cfg.ElectionTimeout/2, s.cfg.RequestTimeout/redirectsPerRequestTimeout)
 	for began := time.Now(); ; {
 		r, raft := s.published.Load(), s.cfg.Raft.Status()
 		switch {
 		case raft.Leader != 0 && !r.QuorumLost, s.Draining(), raft.LogFull, raft.DiskStalledTicks > 0:
-			return nil // raft takes the write, or has a better reason to refuse it
+			return nil // raft accepts the write, or rejects it with a more specific error
 		case s.cfg.OthersMayHaveQuorum == nil || !s.cfg.OthersMayHaveQuorum():
 			return nil
 		case ctx.Err() != nil:
@@ -47,6 +48,7 @@ func (s *State) CutOff() bool {
 	return (s.quorumLost() || s.Alone()) && s.cfg.OthersMayHaveQuorum != nil && s.cfg.OthersMayHaveQuorum()
 }
 
-// ReleaseAfter is for how long a client is refused before it is asked to reconnect. That gives a balancer time to
-// notice, paces clients that come back, and still saves a lease of 10 s on an isolated member.
+// ReleaseAfter returns how long a connection's calls are rejected before its client is asked to reconnect. The delay
+// gives a load balancer time to notice the problem, and slows down clients that reconnect to the same member. It is
+// still short enough to save a lease of 10 s whose client uses an isolated member.
 func (s *State) ReleaseAfter() time.Duration { return 2 * s.cfg.ElectionTimeout }
