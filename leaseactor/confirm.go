@@ -7,50 +7,57 @@ import (
 	"troupe/proto"
 )
 
-// confirmation tracks the ReadIndex rounds that confirm this member's leadership.
+// confirmation tracks the ReadIndex rounds with which this member confirms that it is still the leader. Without them, a
+// leader that has been replaced without noticing could promise a TTL that the new leader does not honour.
 //
-// If a quorum confirms a round, any successor is elected after the round began, and it adds an election timeout to
-// every lease. A TTL promised within half an election timeout of that beginning therefore holds on the successor too,
-// however fast the election is. The other half is margin for the answer to reach the client.
+// A round that a quorum has confirmed allows two kinds of response:
+//   - A response with a positive TTL, for half an election timeout from the beginning of the round. Any new leader is
+//     elected after the round began, and extends every lease by an election timeout. So the TTL also holds on the new
+//     leader, however fast the election is. The other half of the timeout is a margin for the response to reach the
+//     client.
+//   - Any response to a request that arrived before the round began, however long the round takes. Any new leader is
+//     elected after the request was sent, and restarts the lease with its full TTL. The response "no such lease" always
+//     needs such a round, because a new leader may already have granted the lease.
 //
-// A round that began after a request arrived answers it however long the round takes: any successor is elected after
-// the request was sent, and restarts the lease in full. "No such lease" always needs such a round, because a successor
-// may have granted the lease already.
-//
-// A deposed leader's round succeeds too: raft passes it on to the new leader. That is safe because raft publishes its
-// status before it answers, and the actor reads the status before each message and drops the rounds of an ended term.
+// A round also succeeds on a member that has lost its leadership, because raft forwards the ReadIndex to the new
+// leader. That is safe: raft publishes its status before it responds, and the lease actor reads that status before each
+// message and drops the rounds of a term that has ended.
 type confirmation struct {
 	round        uint64  // the number of the newest round
-	out          []round // not answered yet, oldest first
+	out          []round // the rounds in flight, oldest first
 	trustedUntil moment
-	next         []asking // came after the newest round began
+	next         []asking // the requests that arrived after the newest round began
 }
 
-// round is one question to the quorum, with the requests that wait for it.
+// round is one ReadIndex request, with the lease requests that wait for its result.
 type round struct {
 	number uint64
 	began  moment
 	asked  []asking
 }
 
-// asking is a request that waits for a round: renewals of a lease, or one lookup of its remaining time.
+// asking is a request that waits for a round. It has either the renewals of one lease (replies), or one lookup of the
+// lease's remaining time (left).
 type asking struct {
 	id      proto.LeaseID
 	replies []actors.Reply[int64]
 	left    actors.Reply[Remaining]
 }
 
-// trusted reports whether a round of this term is recent enough for a positive TTL.
+// trusted reports whether a confirmed round of this term is so recent that a positive TTL may be returned without a new
+// round.
 func (c *core) trusted() bool { return c.now < c.trustedUntil }
 
-// ask begins a round if a request waits. On a slow network rounds overlap, so that no request waits for two.
+// ask begins a round if a request is waiting for one. On a slow network, the new round may start while earlier rounds
+// are in flight, so that no request has to wait for two rounds in a row.
 func (c *core) ask() {
 	if len(c.next) > 0 && (len(c.out) == 0 || c.now-c.out[len(c.out)-1].began >= c.trust/roundsPerTrustMax) {
 		c.beginRound()
 	}
 }
 
-// confirmAhead begins a round when the last one is half used up, so that frequent renewals never wait.
+// confirmAhead begins a new round once half of the time for which the last round is trusted has passed. Frequent
+// renewals then never wait for a round.
 func (c *core) confirmAhead() {
 	if len(c.out) == 0 && c.trusted() && c.trustedUntil-c.now <= c.trust/2 {
 		c.beginRound()
@@ -68,8 +75,8 @@ func (c *core) find(number uint64) int {
 	return slices.IndexFunc(c.out, func(r round) bool { return r.number == number })
 }
 
-// confirmed takes the answer to a round. If the round failed, its requests get ErrNotPrimary, on which callers look for
-// the leader and retry.
+// confirmed handles the result of a round. If the round has failed, its requests get ErrNotPrimary, after which their
+// callers look up the leader and retry.
 func (c *core) confirmed(number uint64, err error) {
 	i := c.find(number)
 	if i < 0 {
