@@ -6,7 +6,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// Identity says who makes a request. The zero value is an anonymous caller.
+// Identity identifies the user who makes a request. The zero value is an anonymous caller.
 type Identity struct {
 	User string
 	// AuthRevision is the auth revision at which the caller was identified.
@@ -15,8 +15,8 @@ type Identity struct {
 
 // LeaseKeys looks up the keys attached to leases.
 type LeaseKeys interface {
-	// AttachedKeys yields the keys of a lease that are not below from, in order, and none for an unknown lease. They are
-	// read-only.
+	// AttachedKeys yields the keys of a lease in order, starting at the key from. It yields nothing for an unknown lease.
+	// The caller must not modify the keys.
 	AttachedKeys(id LeaseID, from []byte) iter.Seq[[]byte]
 }
 
@@ -35,7 +35,7 @@ type AuthPolicy interface {
 
 // AuthOutcome is the effect of one entry of the Auth service.
 type AuthOutcome struct {
-	// Policy is in force after the entry. It is the same value as before if nothing changed.
+	// Policy is the policy in force after the entry. If the entry changed nothing, it is the same value as before.
 	Policy AuthPolicy
 	// Writes are the changes to the auth buckets.
 	Writes []BucketWrite
@@ -52,7 +52,7 @@ type Login struct {
 	Index Index
 	// Secret is the random part of a simple token, and empty with JWT.
 	Secret string
-	// Policy was in force at the entry.
+	// Policy is the policy that was in force when the entry was applied.
 	Policy AuthPolicy
 }
 

@@ -6,18 +6,19 @@ type RecordSum struct {
 	Sum     uint32  `json:"sum"`
 }
 
-// PeerDataStatus says what a member has learnt from comparing its data with a peer's, and so whether raft talks to that
-// peer.
+// PeerDataStatus is the result of comparing this member's data with a peer's data. It determines whether raft exchanges
+// messages with that peer.
 type PeerDataStatus uint8
 
-// The standings.
+// The values of PeerDataStatus.
 const (
-	// PeerAdmitted has not been shown to hold other data.
+	// PeerAdmitted means that nothing has shown the peer to hold different data.
 	PeerAdmitted PeerDataStatus = iota
-	// PeerUnchecked has not been compared since this member started.
+	// PeerUnchecked means that the peer's data has not been compared since this member started.
 	PeerUnchecked
-	// PeerFarBehind cannot be compared until it has caught up, because this member has compacted its revision.
+	// PeerFarBehind means that the data cannot be compared until the peer has caught up, because this member has compacted
+	// the peer's revision.
 	PeerFarBehind
-	// PeerDiffers holds the data of another history.
+	// PeerDiffers means that the peer holds the data of another timeline, so its data has diverged from this member's.
 	PeerDiffers
 )

@@ -1,16 +1,18 @@
 package proto
 
-// The gRPC metadata by which a caller names itself to a member that cannot issue a token, because it has no quorum or
-// is behind. Such a member accepts them for calls that change no key. etcd ignores them.
+// The gRPC metadata keys with which a client sends its user name and password to a member that cannot issue a token,
+// because the member has no quorum or is behind. Such a member accepts these credentials for calls that change no key.
+// etcd ignores them.
 const (
 	UserMetadata     = "troupe-user-bin"
 	PasswordMetadata = "troupe-password-bin"
 )
 
-// StaleMetadata is the gRPC metadata by which a caller accepts a snapshot from a member that has found no quorum since
-// its start. Its value does not matter.
+// StaleMetadata is the gRPC metadata key with which a client accepts a possibly stale snapshot from a member that has
+// found no quorum since its start. The value is ignored.
 const StaleMetadata = "troupe-stale"
 
-// ProbeMetadata is the gRPC metadata that marks a call whose caller expects a denial, and goes on after one. A member
-// audits such a denial, but does not list it as the client's last. Its value does not matter.
+// ProbeMetadata is the gRPC metadata key that marks a call whose client expects that permission may be denied, and
+// continues if it is. A member writes such a denial to the audit log, but does not show it as the client's last denial
+// on /debug/clients. The value is ignored.
 const ProbeMetadata = "troupe-probe"

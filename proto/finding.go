@@ -6,30 +6,33 @@ import (
 	"syscall"
 )
 
-// FindingKind says what a check has found. The values are stored, and are a label of metrics.
+// FindingKind is the kind of fault that a Finding describes. Its values are stored on disk and used as metric labels.
 type FindingKind string
 
 // The kinds of findings.
 const (
-	// DatabaseDamaged means that the database was read, and does not hold what was written to it.
+	// DatabaseDamaged means that the database could be read, but does not contain what was written to it.
 	DatabaseDamaged FindingKind = "database-damaged"
-	// WALDamaged means that the WAL was read, and lacks records that the member needs.
+	// WALDamaged means that the WAL could be read, but lacks records that the member needs.
 	WALDamaged FindingKind = "wal-damaged"
-	// FileUnreadable means that a read has failed. That says nothing about the file's content.
+	// FileUnreadable means that reading a file has failed. The file's content may still be intact.
 	FileUnreadable FindingKind = "file-unreadable"
 	// DiskCopyDamaged means that the disk has lost a part of the database which the page cache still holds.
 	DiskCopyDamaged FindingKind = "disk-copy-damaged"
-	// SegmentDamaged means that a WAL segment is damaged which the member can do without.
+	// SegmentDamaged means that a WAL segment is corrupt, but the member does not need that segment.
 	SegmentDamaged FindingKind = "segment-damaged"
-	// ChecksumsMissing means that a start has found no valid checksums, and has computed them from the records.
+	// ChecksumsMissing means that the member found no valid checksums at its start, and has computed new checksums from
+	// the database's records.
 	ChecksumsMissing FindingKind = "checksums-missing"
-	// RolledBack means that a leader has seen this member acknowledge entries that its WAL lacks.
+	// RolledBack means that this member's WAL lacks entries that the member has acknowledged to a leader earlier.
 	RolledBack FindingKind = "rolled-back"
-	// BehindBackup means that the archive holds writes which a sole member has once had, and lacks.
+	// BehindBackup means that the continuous backup contains writes that the cluster's only member once had but now lacks.
 	BehindBackup FindingKind = "behind-archive"
-	// OtherTimeline means that the files are sound, but the cluster's other members hold the data of another history.
+	// OtherTimeline means that the member's files are intact, but the other members hold the data of a different timeline,
+	// which has diverged from this member's data.
 	OtherTimeline FindingKind = "other-history"
-	// Removed means that a peer has answered that this member was removed. The evidence is that peer's ID.
+	// Removed means that a peer has reported that this member was removed from the cluster. Finding.Evidence is that
+	// peer's ID.
 	Removed FindingKind = "removed"
 )
 
@@ -39,27 +42,28 @@ func FindingKinds() []FindingKind {
 		RolledBack, BehindBackup, OtherTimeline, Removed}
 }
 
-// Finding is a fault that a check has met in one of a member's files. Whoever finds one reports it to the member
-// actor, which stores it, counts it and decides what follows.
+// Finding is the record of a fault that a check has detected in one of a member's files. The code that detects a fault
+// reports the Finding to the member actor, which stores it, counts it, and decides how the member reacts.
 type Finding struct {
 	Kind FindingKind `json:"kind"`
-	// File is the path of the file. Place is where in it, such as "byte 8192", or "" if that is not known.
+	// File is the path of the faulty file. Place is the position in the file, such as "byte 8192", or "" if unknown.
 	File  string `json:"file"`
 	Place string `json:"place,omitempty"`
 	// Reason is the complete message for an operator.
 	Reason string `json:"reason"`
-	// Evidence lets a later check recognize the same fault, also after another program has written to the file. Only the
-	// package that has made the finding knows its format. It has at most EvidenceBytesMax bytes.
+	// Evidence lets a later check recognize the same fault, even after another program has written to the file. Its format
+	// is private to the package that has created the finding. It has at most EvidenceBytesMax bytes.
 	Evidence string `json:"evidence,omitempty"`
 }
 
-// EvidenceBytesMax bounds Finding.Evidence, because the space for findings is reserved before the disk can be full.
+// EvidenceBytesMax limits the size of Finding.Evidence. Findings must have a bounded size, because their disk space is
+// reserved in advance, so that they can be stored on a full disk.
 const EvidenceBytesMax = 2 << 10
 
 // FindingError is an error that carries a finding.
 type FindingError struct {
 	Finding Finding
-	// Err says the same as Finding.Reason, and wraps the sentinel of the package that has made the finding.
+	// Err has the same message as Finding.Reason. It wraps the sentinel error of the package that has created the finding.
 	Err error
 }
 
@@ -77,13 +81,14 @@ func FindingOf(err error) (_ Finding, found bool) {
 	return carrier.Finding, true
 }
 
-// ioFailures are the errors with which a disk, a network file system or the kernel fails to serve a call, whatever the
-// file holds. A direct read of a bad sector gets ENODATA or EILSEQ, and a file system's own checksum gives EBADMSG.
-// Whether it helps to wait depends on the operation too, which the start of a member judges.
+// ioFailures are the errors with which a disk, a network file system or the kernel fails a file operation, regardless
+// of the file's content. For example, a direct read of a bad sector fails with ENODATA or EILSEQ, and a failed checksum
+// of the file system gives EBADMSG. Whether a retry can help also depends on the operation, so the member's startup
+// code decides that.
 var ioFailures = []error{syscall.EIO, syscall.ENODATA, syscall.EILSEQ, syscall.EBADMSG, syscall.ENXIO, syscall.ENODEV,
 	syscall.ESTALE, syscall.ENOLINK, syscall.EMFILE, syscall.ENFILE}
 
-// IsIOFailure reports whether an error of a file operation leaves the condition of the file unknown.
+// IsIOFailure reports whether a file operation has failed in a way that leaves it unknown whether the file is intact.
 func IsIOFailure(err error) bool {
 	if finding, found := FindingOf(err); found {
 		return finding.Kind == FileUnreadable

@@ -6,7 +6,8 @@ type Install struct {
 	// Index and Term identify the last entry that the snapshot includes.
 	Index Index
 	Term  Term
-	// Path names the received database, INDEX.snap.db. It is durable, and on the file system of the member's database.
+	// Path is the path of the received database, INDEX.snap.db. The file is durable, and on the same file system as the
+	// member's database.
 	Path string
 	// Membership is the membership as of Index, including the cluster ID, which the database does not record.
 	Membership *Membership

@@ -2,7 +2,7 @@ package proto
 
 import "time"
 
-// LearnerRole says when a learner becomes a voter. A role that is not listed here counts as LearnerManual.
+// LearnerRole determines when a learner is promoted to a voter. An unknown role is treated as LearnerManual.
 type LearnerRole string
 
 // The values of --learner-role.
@@ -17,8 +17,8 @@ const (
 	LearnerReadOnly LearnerRole = "read-only"
 )
 
-// LearnerPolicy is what a learner tells the leader about itself. It is not replicated or stored. The zero value means
-// that the policy is unknown.
+// LearnerPolicy has the settings that a learner reports to the leader. It is not replicated or stored. The zero value
+// means that the policy is unknown.
 type LearnerPolicy struct {
 	Role LearnerRole
 	// Delay is how long a LearnerAuto must keep up, or how long a voter must be dead for a LearnerStandby to replace it.

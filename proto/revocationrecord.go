@@ -11,7 +11,8 @@ const (
 	revocationIndexBytes = 8
 )
 
-// RevocationID returns the ID of the record with this text. Members that publish the same text add only one record.
+// RevocationID returns the ID of the RevocationRecord with this text. The ID is a hash of the text, so if several
+// members publish the same text, only one record is added.
 func RevocationID(text string) string {
 	sum := sha256.Sum256([]byte(text))
 	return hex.EncodeToString(sum[:revocationIDBytes])
@@ -22,7 +23,7 @@ func (r RevocationRecord) Encode() []byte {
 	return append(binary.BigEndian.AppendUint64(nil, uint64(r.Index)), r.Text...)
 }
 
-// DecodeRevocationRecord is the inverse of Encode. It fails if the text does not have this ID.
+// DecodeRevocationRecord is the inverse of Encode. It fails if id is not the RevocationID of the decoded text.
 func DecodeRevocationRecord(id string, value []byte) (r RevocationRecord, ok bool) {
 	if len(value) < revocationIndexBytes {
 		return r, false

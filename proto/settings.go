@@ -8,8 +8,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Members replicate their backup settings and their clients' revocations through raft, so that one member with outdated
-// files cannot weaken the cluster. This file has the data. cmd/node/DESIGN.md has the rules.
+// Members replicate their backup settings and the revocations of client certificates through raft, so that one member
+// with outdated files cannot weaken the cluster's security. This file defines the replicated data. The rules are in
+// cmd/node/DESIGN.md.
 
 // RevocationKeyPrefix precedes the ID of a RevocationRecord in the cluster bucket.
 const RevocationKeyPrefix = "troupeRevoked/"
@@ -18,36 +19,37 @@ const RevocationKeyPrefix = "troupeRevoked/"
 // does not know the field, and skips it.
 const publicationField = 1000
 
-// StoredMember is the value of a member in the members bucket.
+// StoredMember is the value that is stored for a member in the members bucket.
 //
-// Storing the settings inside this record keeps them from becoming outdated. A program that does not know the field,
-// such as etcd, drops it whenever the member publishes again. A restore rewrites all members, and drops it too. So a
-// database contains either a member's latest settings, or none.
+// The settings are stored inside this record so that they cannot become outdated. A program that does not support the
+// Settings field, such as etcd, drops the field whenever the member publishes its attributes again. A restore rewrites
+// all members, and drops the field too. So a database contains either a member's latest settings, or none.
 type StoredMember struct {
 	Member
 	Settings *MemberSettings `json:"troupe,omitempty"`
 }
 
-// MemberSettings is what a member has published last. It is immutable.
+// MemberSettings are the settings that a member has most recently published through raft. They are immutable.
 type MemberSettings struct {
 	// Backup is nil for a member without --backup-url.
 	Backup *BackupSettings `json:"backup,omitempty"`
-	// Unknown lists the other members that have started, and whose settings this member's database lacks.
+	// Unknown lists the other started members whose settings are missing from this member's database.
 	Unknown []MemberID `json:"unknown,omitempty"`
-	// AskedAt is the last entry in which this member asked the others to publish everything again, or 0.
+	// AskedAt is the index of the last entry in which this member asked the others to publish everything again, or 0.
 	AskedAt Index `json:"askedAt,omitempty"`
 
 	// The remaining fields are set when the entry is applied.
 
-	// Index is the entry that contained these settings.
+	// Index is the index of the entry that contained these settings.
 	Index Index `json:"index,omitempty"`
-	// Agreement is equal for all members with the same store. Read it with Membership.KeyAgreement.
+	// Agreement has the backup keys in force. It is the same for all members that back up to the same object store. Read
+	// it with Membership.KeyAgreement.
 	Agreement *KeyAgreement `json:"agreement,omitempty"`
 }
 
 // BackupSettings are a member's own flags for the continuous backup.
 type BackupSettings struct {
-	// Store is a hash of --backup-url.
+	// Store identifies the object store. It is a hash of --backup-url.
 	Store string `json:"store"`
 	// Keys are the public keys of --backup-encrypt-to, sorted.
 	Keys []string `json:"keys,omitempty"`
@@ -56,7 +58,7 @@ type BackupSettings struct {
 	DefaultRetention bool          `json:"defaultRetention,omitempty"`
 }
 
-// KeyAgreement has the backup keys that are in force for one store. It is immutable.
+// KeyAgreement has the backup encryption keys that the members have agreed on for one object store. It is immutable.
 type KeyAgreement struct {
 	// Keys are public keys, sorted. There is at least one.
 	Keys []string `json:"keys"`
@@ -70,24 +72,25 @@ type Revocations struct {
 	Records map[string]RevocationRecord
 }
 
-// RevocationRecord has a bounded number of revocations. Only package revocations interprets the text.
+// RevocationRecord holds a limited number of certificate revocations, encoded in Text. Only package revocations
+// interprets the text.
 type RevocationRecord struct {
-	// Index is the last entry that has added the record.
+	// Index is the index of the last entry that added the record.
 	Index Index
 	Text  string
 }
 
-// Publication is what troupe adds to the entry with a member's name and client URLs.
+// Publication is the data that troupe adds to the raft entry in which a member publishes its name and client URLs.
 type Publication struct {
 	Settings MemberSettings `json:"settings"`
-	// Ask sets Settings.AskedAt to the index of this entry.
+	// Ask requests that the other members publish everything again. It sets Settings.AskedAt to the index of this entry.
 	Ask bool `json:"ask,omitempty"`
 	RevocationChange
 }
 
-// RevocationChange deletes some records, and adds at most one.
+// RevocationChange deletes any number of RevocationRecords, and adds at most one.
 type RevocationChange struct {
-	// Delete has IDs, and Add is empty or the text of a record.
+	// Delete has the IDs of the records to delete. Add is the text of the record to add, or empty.
 	Delete []string `json:"delete,omitempty"`
 	Add    string   `json:"add,omitempty"`
 }
@@ -99,7 +102,8 @@ func (p *Publication) AttachTo(r *membershippb.ClusterMemberAttrSetRequest) {
 	r.ProtoReflect().SetUnknown(protowire.AppendBytes(tag, text))
 }
 
-// PublicationOf returns nil for a request from etcd, or from troupe before 0.14.0.
+// PublicationOf returns the publication that is attached to a request. It returns nil if there is none, as in a request
+// from etcd or from troupe before 0.14.0.
 func PublicationOf(r *membershippb.ClusterMemberAttrSetRequest) *Publication {
 	unknown := r.ProtoReflect().GetUnknown()
 	field, kind, tagBytes := protowire.ConsumeTag(unknown)
@@ -122,8 +126,9 @@ func (r *Revocations) All() map[string]RevocationRecord {
 	return r.Records
 }
 
-// WithoutSettings returns the members that have started, and whose settings are unknown. Such a member runs etcd or an
-// earlier troupe. Or this database was written by such a program while that member published.
+// WithoutSettings returns the started members whose settings are unknown. Either such a member runs etcd or an earlier
+// troupe, which publishes no settings, or this database was being written by such a program when the member published
+// its settings.
 func (m *Membership) WithoutSettings() (ids []MemberID) {
 	for _, member := range m.Members {
 		if len(member.ClientURLs) > 0 && m.Settings[member.ID] == nil {
@@ -143,10 +148,10 @@ func (m *Membership) MembersWithStore(store string) (ids []MemberID) {
 	return ids
 }
 
-// KeyAgreement returns the keys that are in force for a store, or nil.
+// KeyAgreement returns the backup encryption keys that are in force for an object store, or nil.
 //
-// The result is nil while any member's settings are unknown. The keys may have been replaced under a program that does
-// not publish, and the stored ones could then be those that have leaked.
+// The result is nil while any member's settings are unknown. The operator may have replaced the keys while a member ran
+// a program that publishes no settings. The stored keys could then be the old keys, which may have leaked.
 func (m *Membership) KeyAgreement(store string) *KeyAgreement {
 	ids := m.MembersWithStore(store)
 	if len(ids) == 0 || len(m.WithoutSettings()) > 0 {
@@ -155,8 +160,8 @@ func (m *Membership) KeyAgreement(store string) *KeyAgreement {
 	return m.Settings[ids[0]].Agreement
 }
 
-// SharesSettings reports whether the cluster has a continuous backup or a revocation. Other clusters store no settings,
-// so that their databases are equal to etcd's.
+// SharesSettings reports whether any member has a continuous backup, or the cluster has a certificate revocation. A
+// cluster with neither stores no settings, so that its databases are the same as etcd's.
 func (m *Membership) SharesSettings() bool {
 	for _, s := range m.Settings {
 		if s.Backup != nil {
