@@ -1,5 +1,6 @@
-// Package backuphealth judges a cluster's continuous backup by what its members report, so that the cluster page and
-// troupectl doctor agree. The rules in docs/deploy/alerts.yaml have the same thresholds.
+// Package backuphealth evaluates the health of a cluster's continuous backup from its members' reports. The
+// /debug/cluster page and troupectl doctor both use it, so that they agree. The rules in docs/deploy/alerts.yaml have
+// the same thresholds.
 package backuphealth
 
 import (
@@ -8,65 +9,71 @@ import (
 )
 
 const (
-	// A healthy age is under three flush intervals. staleMargin leaves time for a retry or for a standby to take over.
+	// In a healthy backup, the newest restore point is less than staleFlushes flush intervals old. The backup counts as
+	// stale only after staleMargin more, which leaves time for a retry or for another member to take over.
 	staleFlushes = 3
 	staleMargin  = time.Minute
-	// firstBaseMax is generous because the first base of a large database may take an hour.
+	// firstBaseMax is how long a backup may have no restore point before it counts as stale. It is generous because the
+	// first base backup of a large database may take an hour.
 	firstBaseMax = 2 * time.Hour
 )
 
-// Report is what a member with --backup-url knows of the archive. Members send it to their peers.
+// Report is the state of the continuous backup as one member with --backup-url sees it. Members send it to their peers.
 type Report struct {
-	// Restorable says that the archive's latest moment is this cluster's, and can be restored with the member's keys.
+	// Restorable is set if the backup's latest restore point belongs to this cluster, and can be restored with the
+	// member's keys.
 	Restorable bool `json:"restorable"`
-	// Revision and Age are those of the newest restorable moment. Without one, Age is how long the member has waited.
+	// Revision and Age describe the newest restore point. If there is none, Age is how long the member has waited for one.
 	Revision      int64         `json:"revision"`
 	Age           time.Duration `json:"ageNanos"`
 	FlushInterval time.Duration `json:"flushIntervalNanos"`
-	// CheckAge is the time since a listing last found the base and all segments after it. Whatever was deleted since
-	// does not show in Restorable yet. It is 0 unless Restorable is set, and from versions before 0.4.
+	// CheckAge is the time since a listing of the object store last showed the base backup and all log segments after it.
+	// Objects that were deleted since then do not affect Restorable yet. CheckAge is 0 if Restorable is false, and in
+	// reports from versions before 0.4.
 	CheckAge time.Duration `json:"checkAgeNanos,omitempty"`
-	// Incomplete says that moments are gone which the member has seen to be restorable, and which have not expired.
+	// Incomplete is set if restore points that the member has seen earlier are gone, although they have not expired.
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Keys are the IDs of the member's --backup-encrypt-to, separated by spaces. Versions before 0.13 send none.
 	Keys string `json:"keys,omitempty"`
-	// KeysInForce are the IDs of the keys that it encrypts to, which may be those of other members.
+	// KeysInForce are the IDs of the keys that the member encrypts to. They may be other members' keys instead of its own.
 	KeysInForce string `json:"keysInForce,omitempty"`
-	// Writer says that this member wrote the last segment it knows of.
+	// Writer is set if this member wrote the last log segment that it has seen.
 	Writer bool `json:"writer"`
-	// Failing says that its latest attempt at a segment, a base or pruning failed.
+	// Failing is set if the member's latest attempt to write a log segment, to take a base backup, or to prune has failed.
 	Failing bool `json:"failing"`
-	// Cause and Reason say why it is failing. Version 0.2 sends neither.
+	// Cause and Reason explain the failure if Failing is set. Version 0.2 sends neither.
 	Cause  Cause  `json:"cause,omitempty"`
 	Reason string `json:"reason,omitempty"`
 }
 
-// Cause is the culprit of a failure.
+// Cause classifies a failure of the continuous backup by what is at fault.
 type Cause string
 
 // The causes.
 const (
-	// Store is an object store that fails or refuses requests.
+	// Store means that the object store fails or rejects requests.
 	Store Cause = "store"
-	// Lost is an object store that no longer holds what it has accepted.
+	// Lost means that objects that the object store has accepted are gone.
 	Lost Cause = "lost"
-	// Keys is a --backup-encrypt-to that differs from the archive's.
+	// Keys means that --backup-encrypt-to differs from the keys of the existing backup.
 	Keys Cause = "keys"
-	// Disk is the member's own disk, which lacks space.
+	// Disk means that the member's own disk lacks space.
 	Disk Cause = "disk"
-	// Source is a member that cannot give its data: it lags, lacks a quorum, or cannot read its files.
+	// Source means that the member cannot supply its data, because it lags, has no quorum, or cannot read its files.
 	Source Cause = "member"
-	// Owner is an archive that belongs to another cluster.
+	// Owner means that the backup belongs to another cluster.
 	Owner Cause = "owner"
-	// Timelines is an archive in which another history could be, or is, the latest.
+	// Timelines means that the backup's latest restore point belongs, or may belong, to another timeline than this
+	// cluster's.
 	Timelines Cause = "histories"
 )
 
-// PauseReason is a part of the Reason of a restored cluster that waits to inherit the archive. troupectl apply tells
-// that pause from a failure by these words, also for older releases, so they must stay as they are.
+// PauseReason is a part of Report.Reason while a restored cluster waits to take over the backup of the original
+// cluster. troupectl apply looks for this text to tell that pause from a failure, also in reports from older releases.
+// So the text must not change.
 const PauseReason = "If that stays silent, this cluster's backup begins at"
 
-// Causes lists them all.
+// Causes returns all values of Cause.
 func Causes() []Cause { return []Cause{Store, Lost, Keys, Disk, Source, Owner, Timelines} }
 
 func (r Report) recent() bool { return r.Age <= staleFlushes*r.FlushInterval+staleMargin }
@@ -78,28 +85,32 @@ type Member struct {
 	Report
 }
 
-// Summary is the state of the archive for the whole cluster.
+// Summary is the state of the continuous backup for the whole cluster.
 type Summary struct {
-	// Restorable, Revision and Age are those of the freshest report, or of the longest wait if nothing is restorable.
+	// Restorable, Revision and Age come from the report with the newest restore point. If no report is Restorable, Age is
+	// the longest time that any member has waited.
 	Restorable bool
 	Revision   int64
 	Age        time.Duration
-	// CheckAge is from the same report, because members may have separate archives. It is 0 if unknown.
+	// CheckAge comes from the same report as Revision, because members may write separate backups. It is 0 if unknown.
 	CheckAge time.Duration
-	// Stale says that the newest restorable moment is too old, or that the first one is overdue.
+	// Stale is set if the newest restore point is too old, or if the first restore point is overdue.
 	Stale bool
-	// Writer is the member that wrote that moment, or empty if it did not report.
+	// Writer is the member that wrote the newest restore point, or empty if that member did not report.
 	Writer string
 	// Failing names the members whose latest attempt failed.
 	Failing []string
-	// Incomplete names those that miss earlier moments. One is enough, because a member that is new has seen none.
+	// Incomplete names the members that report missing restore points. One such report is enough to show a loss, because a
+	// new member never saw the earlier restore points and so cannot miss them.
 	Incomplete []string
 }
 
-// Summarize combines one or more reports. The freshest counts, because a standby may lag or be cut off from the store.
+// Summarize combines the reports of one or more members. The report with the newest restore point counts, because a
+// member that is not writing the backup may lag or be cut off from the object store.
 func Summarize(members []Member) Summary {
 	s, fresh := Summary{Failing: []string{}}, false
-	var known, recent bool // after a gap, a member knows a moment that it no longer vouches for
+	// After a gap in the backup, a member still reports its last Revision, although Restorable is false.
+	var known, recent bool
 	for _, m := range members {
 		known, recent = known || m.Revision > 0, recent || m.Revision > 0 && m.recent()
 		switch {
@@ -118,7 +129,7 @@ func Summarize(members []Member) Summary {
 	}
 	s.Stale = !fresh && (s.Restorable || known && !recent || s.Age > firstBaseMax)
 	for _, m := range members {
-		// A former writer that cannot read the store does not know that another has taken over.
+		// A former writer that cannot read the object store still reports Writer after another member has taken over.
 		if m.Writer && m.Restorable && m.Revision >= s.Revision && m.fresh() == fresh {
 			s.Writer = m.Name
 		}
@@ -126,8 +137,8 @@ func Summarize(members []Member) Summary {
 	return s
 }
 
-// String says what was confirmed and when, such as
-// "reached revision 1234, 2s ago (written by m2); last found complete 4m0s ago".
+// String describes the newest restore point and the last check for completeness, such as "reached revision 1234, 2s ago
+// (written by m2); last found complete 4m0s ago".
 func (s Summary) String() string {
 	age := s.Age.Round(time.Second)
 	if !s.Restorable {

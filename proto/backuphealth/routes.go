@@ -4,13 +4,13 @@ import "time"
 
 // The routes on a member's client port. Both need the root role.
 const (
-	// StatusPath answers a GET with a Report.
+	// StatusPath responds to a GET with a Report.
 	StatusPath = "/backup/status"
-	// BasePath takes a base for a POST, and answers with a Base once that is complete.
+	// BasePath takes a base backup for a POST, and responds with a Base once that backup is complete.
 	BasePath = "/backup/base"
 )
 
-// Base describes a base that was taken on request.
+// Base describes a base backup that was taken on request.
 type Base struct {
 	Chain    string    `json:"chain"`
 	Index    uint64    `json:"index"`
