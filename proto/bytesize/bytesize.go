@@ -1,4 +1,4 @@
-// Package bytesize writes sizes for people, alike in troupectl and on the debug pages.
+// Package bytesize formats byte sizes for people to read, so that troupectl and the debug pages show them alike.
 package bytesize
 
 import (
