@@ -1,4 +1,5 @@
-// Package etcdversion reads and compares etcd's versions by the part that decides compatibility: major and minor.
+// Package etcdversion parses and compares etcd versions by their major and minor numbers, which determine
+// compatibility.
 package etcdversion
 
 import (
@@ -11,8 +12,9 @@ import (
 // Version is a major and a minor number.
 type Version struct{ Major, Minor int64 }
 
-// V35 is the oldest etcd that can share a cluster with troupe: 3.4 crashes on the entry that a member writes as it
-// starts. No downgrade leads back to 3.5, so a cluster keeps this version until an operator raises it.
+// V35 is the oldest etcd version that can share a cluster with troupe. etcd 3.4 crashes on the entry that a troupe
+// member writes at its start. A cluster cannot be downgraded back to 3.5, so a cluster at this version stays there
+// until an operator raises it.
 var V35 = Version{3, 5}
 
 // Parse reads major.minor or a whole semantic version, with the library that etcd uses. For anything else it returns
@@ -26,13 +28,13 @@ func Parse(text string) (Version, bool) {
 	return Version{-1, -1}, false
 }
 
-// Of is Parse for callers to whom an unreadable version is simply the lowest.
+// Of is like Parse, but does not report a failure. An unparsable text gives a Version below all others.
 func Of(text string) Version {
 	v, _ := Parse(text)
 	return v
 }
 
-// Short returns "major.minor", or the text itself if it is no version.
+// Short returns a version as "major.minor". It returns text unchanged if text is not a version.
 func Short(text string) string {
 	if v, ok := Parse(text); ok {
 		return fmt.Sprintf("%d.%d", v.Major, v.Minor)
@@ -60,12 +62,12 @@ func CheckPeer(server string) error {
 	return nil
 }
 
-// minimumPatch has the minor versions that share a cluster with troupe. Their earlier patch releases check fewer
-// permissions, so they apply some entries that troupe denies.
+// minimumPatch has the oldest safe patch release of each etcd minor version that can share a cluster with troupe.
+// Earlier patch releases check fewer permissions, so they apply some entries that troupe rejects.
 var minimumPatch = map[Version]int64{V35: 30, {3, 6}: 11, {3, 7}: 0}
 
-// MinimumRelease returns the oldest release of a server's minor version that is safe beside troupe, or "" if none is
-// known, and whether the server is older than that.
+// MinimumRelease returns the oldest release of server's minor version that is safe in a cluster with troupe, or "" if
+// no such release is known. older reports whether server is older than that release.
 func MinimumRelease(server string) (minimum string, older bool) {
 	v := Of(server)
 	patch, known := minimumPatch[v]
