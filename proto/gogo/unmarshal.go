@@ -1,10 +1,11 @@
-// Package gogo reads log entries and database records as etcd 3.5 and 3.6 do.
+// Package gogo decodes log entries and database records in the same way as etcd 3.5 and 3.6.
 //
-// Those releases decode with code that gogo/protobuf generates. troupe and etcd 3.7 use Google's library. Each side
-// accepts input that the other refuses, and keeps it when it encodes the message again:
-//
-//   - Only gogo accepts text that is not UTF-8, unlimited nesting, and malformed unknown fields: a field number of 2^29
-//     or more, a varint with more than 64 bits, or a group that ends with another number.
+// Those releases decode with code that gogo/protobuf generates, whereas troupe and etcd 3.7 use Google's protobuf
+// library. Each decoder accepts some input that the other rejects, and preserves that input when the message is encoded
+// again:
+//   - Only gogo accepts strings that are not UTF-8, unlimited nesting, and malformed unknown fields. An unknown field
+//     is malformed if its number is 2^29 or more, its varint has more than 64 bits, or it is a group whose end tag has
+//     a different number.
 //   - Only Google's library accepts a known field with the wrong wire type, which it treats as an unknown field.
 package gogo
 
@@ -17,13 +18,16 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// library allows one level more than the default, because an entry is one message deeper than its request.
+// library has the options for Google's decoder. It allows one level of nesting more than the default, because a raft
+// entry wraps the client's request in another message.
 var library = proto.UnmarshalOptions{RecursionLimit: protowire.DefaultRecursionLimit + 1}
 
-// UnmarshalStored decodes what any release of etcd or troupe has committed or stored. Strings in m may not be UTF-8.
+// UnmarshalStored decodes a log entry or database record that any release of etcd or troupe has written. The strings in
+// m may then contain invalid UTF-8.
 //
-// Google's library goes first, because it is faster and has read everything that troupe and etcd 3.7 have applied.
-// Where both decoders accept what a member has encoded, they agree.
+// It tries Google's library first, which is faster, and which has decoded everything that troupe and etcd 3.7 have
+// applied. If that fails, it falls back to Unmarshal. For data that a member has encoded and that both decoders accept,
+// their results are the same.
 func UnmarshalStored(data []byte, m proto.Message) error {
 	if library.Unmarshal(data, m) == nil {
 		return nil
@@ -37,8 +41,8 @@ type openMessage struct {
 	unread  []byte
 }
 
-// Unmarshal accepts and refuses the same bytes as gogo does. It supports the field types of etcd's entries and records,
-// and copies what it keeps of data.
+// Unmarshal decodes data into m, and accepts and rejects exactly the same input as gogo/protobuf. It supports only the
+// field types of etcd's entries and records. m does not refer to data afterwards.
 func Unmarshal(data []byte, m proto.Message) error {
 	proto.Reset(m)
 	stack := []openMessage{{m.ProtoReflect(), data}} // no recursion, because the nesting has no limit
@@ -59,7 +63,8 @@ func Unmarshal(data []byte, m proto.Message) error {
 	return nil
 }
 
-// readField stores the next field. If that is a message, it is returned unread.
+// readField decodes the next field into o.message. If the field is a nested message, readField returns that message for
+// the caller to decode.
 func (o *openMessage) readField() (openMessage, error) {
 	f, size := consumeField(o.unread)
 	if size < 0 {
@@ -99,7 +104,8 @@ func nestedMessage(parent protoreflect.Message, descriptor protoreflect.FieldDes
 	return parent.Mutable(descriptor).Message()
 }
 
-// scalar returns false if the field's wire type does not fit the kind.
+// scalar converts the field to a value of the given kind. It returns false if the field's wire type does not match that
+// kind.
 func (f field) scalar(kind protoreflect.Kind) (protoreflect.Value, bool) {
 	isVarint := f.wireType == protowire.VarintType
 	isBytes := f.wireType == protowire.BytesType

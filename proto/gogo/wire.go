@@ -7,7 +7,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// As in protowire, each function here returns how many bytes it has read, or -1 for malformed input.
+// As in package protowire, the consume functions in this file return the number of bytes read, or -1 for malformed
+// input.
 
 var errMalformed = errors.New("invalid wire-format data")
 
