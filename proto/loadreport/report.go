@@ -1,4 +1,5 @@
-// Package loadreport says who loads a member, and adds up the reports of several members.
+// Package loadreport defines the report of a member's load by client, connection and key prefix, and merges the reports
+// of several members.
 package loadreport
 
 import (
@@ -7,7 +8,7 @@ import (
 	"slices"
 )
 
-// Report is the recent load of a member. Each list has the heaviest rows, heaviest first.
+// Report is the recent load of a member. Each list has only the rows with the highest Weight, in descending order.
 type Report struct {
 	// Seconds is the period that the rates cover.
 	Seconds     float64 `json:"seconds"`
@@ -17,7 +18,7 @@ type Report struct {
 	Prefixes    []Row   `json:"prefixes"`
 }
 
-// Rates are Counts per second.
+// Rates are the costs of calls per second. Weight combines calls, scanned keys and bytes into a single figure.
 type Rates struct {
 	Weight        float64 `json:"weight_per_second"`
 	Calls         float64 `json:"calls_per_second"`
@@ -29,18 +30,22 @@ type Rates struct {
 
 // Row is the load of a client, a connection or a prefix. Its names may hold any bytes.
 type Row struct {
-	// Name is the remote address if the row is a connection, and Client then says whose it is.
+	// Name is the client's name, the key prefix, or the connection's remote address. Client is set only for a connection,
+	// and names its client.
 	Name   string `json:"name"`
 	Client string `json:"client,omitempty"`
-	// Agent is the user agent of a connection, and Member where it ends. Only Merge sets Member.
+	// Agent is the user agent of a connection, and Member is the member that has accepted the connection. Only Merge sets
+	// Member.
 	Agent  string `json:"user_agent,omitempty"`
 	Member string `json:"member,omitempty"`
-	// Mostly is the prefix that has over half of the weight or, in the row of a prefix, the client.
+	// For a client or a connection, Mostly is the key prefix that accounts for over half of the row's weight. For a
+	// prefix, it is the client that does. It may be empty.
 	Mostly string `json:"mostly,omitempty"`
 	Rates
 }
 
-// Without subtracts a part. The tables are read one after another, so the part can be slightly larger than the whole.
+// Without returns r minus part, with no rate below 0. part can be slightly larger than r, because the two were not read
+// at the same instant.
 func (r Rates) Without(part Rates) Rates {
 	return Rates{max(r.Weight-part.Weight, 0), max(r.Calls-part.Calls, 0), max(r.ReceivedBytes-part.ReceivedBytes, 0),
 		max(r.SentBytes-part.SentBytes, 0), max(r.ScannedKeys-part.ScannedKeys, 0),
@@ -57,7 +62,7 @@ func (r *Rates) Add(more Rates) {
 	r.WaitedSeconds += more.WaitedSeconds
 }
 
-// WaitPerCall returns the mean seconds that a call waited for others.
+// WaitPerCall returns the mean time in seconds for which a call has waited behind other calls.
 func (r Rates) WaitPerCall() float64 {
 	if r.Calls <= 0 {
 		return 0
@@ -81,14 +86,15 @@ func (r *Report) Merge(member string, more *Report) {
 	r.SortBy(func(r Rates) float64 { return r.Weight })
 }
 
-// SortBy puts the rows with the greatest figure first.
+// SortBy sorts each list of the report by the result of figure, in descending order.
 func (r *Report) SortBy(figure func(Rates) float64) {
 	for _, rows := range [][]Row{r.Clients, r.Connections, r.Prefixes} {
 		slices.SortStableFunc(rows, func(a, b Row) int { return cmp.Compare(figure(b.Rates), figure(a.Rates)) })
 	}
 }
 
-// sumByName merges the rows of one name. The heaviest of them says whom or what the name is mostly used with.
+// sumByName merges two lists, and adds up the rows that have the same name. A merged row takes its Mostly from the row
+// with the highest weight.
 func sumByName(some, more []Row) []Row {
 	rows := slices.Concat(some, more)
 	slices.SortFunc(rows, func(a, b Row) int {
@@ -105,7 +111,8 @@ func sumByName(some, more []Row) []Row {
 	return sums
 }
 
-// Label is the name with, for a connection, its member and its client, unless that is only its host.
+// Label returns the row's name for display. For a connection it adds the member, if set, and the client's name, unless
+// that name is just the connection's host.
 func (r Row) Label() string {
 	label := r.Name
 	if r.Member != "" {
