@@ -1,5 +1,5 @@
-// Package printable escapes the characters with which a client's key or a peer's name could control the terminal that
-// shows a log, or disguise a line of it.
+// Package printable escapes control characters in log output. Without that, a client's key or a peer's name could
+// control the terminal that shows the log, or disguise a log line.
 package printable
 
 import (
@@ -10,9 +10,9 @@ import (
 	"unicode/utf8"
 )
 
-// Line replaces control and format characters, line separators and invalid UTF-8 by JSON's \u escapes. A final newline
-// stays. A line of compact JSON has such characters only within strings, so it decodes as before. Line returns its
-// argument if there is nothing to replace.
+// Line replaces control characters, format characters, line separators and invalid UTF-8 with JSON's \u escapes. It
+// keeps a final newline. Compact JSON has such characters only inside strings, so a line of JSON still decodes to the
+// same value. Line returns its argument if there is nothing to replace.
 func Line(line []byte) []byte {
 	text, _ := bytes.CutSuffix(line, []byte{'\n'})
 	if !bytes.ContainsFunc(text, needsEscape) {
@@ -21,7 +21,7 @@ func Line(line []byte) []byte {
 	return append(appendEscaped(nil, string(text)), line[len(text):]...)
 }
 
-// String is Line for a part of a line: it escapes every newline.
+// String is like Line, but for a part of a line, so it also escapes a final newline.
 func String(text string) string { return string(appendEscaped(nil, text)) }
 
 func appendEscaped(out []byte, text string) []byte {
@@ -37,7 +37,8 @@ func appendEscaped(out []byte, text string) []byte {
 	return out
 }
 
-// needsEscape covers C0, DEL and C1 (Cc), and bidi overrides and invisible characters (Cf).
+// needsEscape reports whether r is a control character (Unicode category Cc: C0, DEL and C1), a format character (Cf,
+// such as bidi overrides and invisible characters), a line or paragraph separator, or invalid UTF-8.
 func needsEscape(r rune) bool {
 	if r <= '~' {
 		return r < ' '
