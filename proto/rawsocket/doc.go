@@ -1,8 +1,10 @@
-// Package rawsocket reads and writes sockets without telling Go's scheduler.
+// Package rawsocket reads and writes sockets with raw system calls, which bypass Go's scheduler.
 //
-// Go treats every system call as one that may block. In a process that was idle, the call therefore wakes the runtime's
-// monitor thread, which costs more than a small read or write itself. A socket of package net never blocks, so the
-// monitor has nothing to do for it. Files do block, and must never be used in this way.
+// Go treats every ordinary system call as if it might block. In a process that was idle, such a call therefore wakes
+// the runtime's monitor thread (sysmon), which costs more than a small read or write itself. The sockets of package net
+// are non-blocking, so the monitor is not needed for them. Operations on files do block, and must never use this
+// package.
 //
-// A monitor that sleeps preempts nobody. It wakes at the next timer, which in a member is at most a heartbeat away.
+// While the monitor sleeps, it does not preempt long-running goroutines. It wakes when the next timer fires, which in a
+// member is at most one heartbeat interval away.
 package rawsocket

@@ -2,7 +2,7 @@ package rawsocket
 
 import "net"
 
-// Listener wraps each connection that it accepts.
+// Listener applies Wrap to each connection that it accepts.
 type Listener struct{ net.Listener }
 
 // Accept implements net.Listener.

@@ -12,17 +12,20 @@ import (
 	"unsafe"
 )
 
-// bytesMax is the largest raw read or write. Nothing can preempt a raw call, and a long one would delay the collector.
+// bytesMax is the largest read or write that uses a raw system call. The runtime cannot preempt a raw call, so a long
+// one would delay the garbage collector.
 const bytesMax = 128 << 10
 
-// conn has the methods and errors of the connection that it wraps.
+// conn is a TCP connection whose small reads and writes use raw system calls. It has the same methods and errors as the
+// connection that it wraps.
 type conn struct {
 	*net.TCPConn
 	raw     syscall.RawConn
 	in, out transfer
 }
 
-// transfer is one direction's call. Its function is made once, so that no call allocates.
+// transfer is the state of the current read or write of a conn. The closure attempt is created once for each
+// connection, so that reads and writes do not allocate.
 type transfer struct {
 	mu      sync.Mutex
 	attempt func(fd uintptr) (done bool)
@@ -31,7 +34,8 @@ type transfer struct {
 	err     error
 }
 
-// Wrap returns any other connection than a TCP socket as it is.
+// Wrap returns a connection that reads and writes with raw system calls. If plain is not a TCP connection, Wrap returns
+// it unchanged.
 func Wrap(plain net.Conn) net.Conn {
 	socket, ok := plain.(*net.TCPConn)
 	if !ok {
@@ -57,7 +61,7 @@ func Wrap(plain net.Conn) net.Conn {
 	return c
 }
 
-// Read is syscall.Read for a socket of package net.
+// Read is like syscall.Read, but makes a raw system call. fd must be a non-blocking socket of package net.
 func Read(fd int, p []byte) (int, error) {
 	return call(syscall.SYS_READ, fd, p)
 }

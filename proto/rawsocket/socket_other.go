@@ -7,7 +7,8 @@ import (
 	"syscall"
 )
 
-// Wrap changes nothing here. Other systems have no stable system calls, and the race detector must see each one.
+// Wrap returns plain unchanged in this build. Systems other than Linux have no stable system call interface, and the
+// race detector must see every read and write.
 func Wrap(plain net.Conn) net.Conn { return plain }
 
 // Read is syscall.Read.
