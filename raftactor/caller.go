@@ -13,8 +13,8 @@ import (
 	"troupe/raftactor/internal/rafterr"
 )
 
-// Caller is whoever waits for a write. A context.Context is one. Once its Err is not nil, a write that has not left
-// the member is dropped, and answered with ErrNeverProposed.
+// Caller represents whoever waits for a write. Any context.Context is a Caller. Once its Err is not nil, a write that
+// has not left this member yet is dropped, and fails with ErrNeverProposed.
 type Caller = forwarding.Caller
 
 // ForwardedProposal is a forwarded proposal with the callers of its entries.
@@ -22,13 +22,15 @@ type ForwardedProposal = forwarding.Proposal
 
 type outcomeKey struct{}
 
-// WithOutcome returns a context that ends with ctx, and under which a proposal waits for raft's answer even then. That
-// is ErrNeverProposed if the write was dropped, and otherwise what a caller that stayed would have got.
+// WithOutcome returns a context that ends with ctx. A proposal under the returned context keeps waiting for raft's
+// response after the context has ended. The response is ErrNeverProposed if the write was dropped before it left this
+// member. Otherwise it is the same as if the context had not ended.
 func WithOutcome(ctx context.Context) context.Context {
 	return context.WithValue(ctx, outcomeKey{}, outcomeKey{})
 }
 
-// ProposeFor is ProposeTo on behalf of a caller that may leave. The answer comes also after it has left.
+// ProposeFor is like ProposeTo, but for a caller that may stop waiting. response gets the outcome even after the caller
+// has left.
 func (c *Client) ProposeFor(caller Caller, r *etcdserverpb.InternalRaftRequest,
 	response actors.Reply[*proto.Result]) error {
 	p, err := c.prepare(r, nil)
@@ -43,7 +45,8 @@ func (c *Client) ProposeFor(caller Caller, r *etcdserverpb.InternalRaftRequest,
 	return nil
 }
 
-// afterLeaving ends the wait for a proposal whose context has ended with cause.
+// afterLeaving returns the result of a proposal whose context has ended with cause. Under WithOutcome, it first waits
+// for raft's response.
 func (c *Client) afterLeaving(ctx context.Context, p *proposal, reply actors.Reply[*proto.Result], cause error) (
 	*proto.Result, Progress, error) {
 	if ctx.Value(outcomeKey{}) != nil {
@@ -55,12 +58,12 @@ func (c *Client) afterLeaving(ctx context.Context, p *proposal, reply actors.Rep
 	}
 	c.metrics.failed.Inc()
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		cause = ErrTimeout // the outcome is as unknown as after the member's own timeout
+		cause = ErrTimeout // as after the member's own timeout, the write may still be applied
 	}
 	return nil, Progress{Outcome: reply, proposal: p}, rafterr.FromRuntime(cause)
 }
 
-// send gives messages to the peers in their order, and proposals with their callers.
+// send passes messages to the transport in order. It passes each MsgProp together with the callers of its entries.
 func (a *raftActor) send(messages []*raftpb.Message) {
 	if a.cfg.Peers == nil {
 		return

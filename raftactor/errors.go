@@ -5,8 +5,8 @@ import (
 	"troupe/raftactor/internal/recovery"
 )
 
-// Errors of requests, of membership changes, of Config.Expelled and of a start. Package internal/rafterr says what each
-// means, and whether the request may still be applied.
+// The errors of requests, of membership changes, of Config.Expelled and of a member's start. Package internal/rafterr
+// documents what each error means, and whether the request may still be applied.
 var (
 	ErrTooManyRequests    = rafterr.ErrTooManyRequests
 	ErrRequestTooLarge    = rafterr.ErrRequestTooLarge
@@ -39,11 +39,12 @@ var (
 	ErrFileAheadOfLog     = rafterr.ErrFileAheadOfLog
 )
 
-// Reasons why ForceAlone refuses: the member is a learner, or its own log does not list it.
+// The errors of ForceAlone for a member that is a learner, and for a member that its own log does not list.
 var (
 	ErrLearnerAlone = recovery.ErrLearnerAlone
 	ErrRemovedAlone = recovery.ErrRemovedAlone
 )
 
-// ErrOldEtcd marks the refusals of CheckOldEtcd, and those of Snapshots.Receive for the same reasons.
+// ErrOldEtcd is wrapped by the errors with which CheckOldEtcd rejects data of etcd 3.5 or older, and by the errors with
+// which Snapshots.Receive rejects a snapshot for the same reasons.
 var ErrOldEtcd = recovery.ErrOldEtcd

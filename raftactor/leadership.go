@@ -7,7 +7,7 @@ import (
 	"troupe/raftactor/internal/raftcore"
 )
 
-// leaderPeriod is the time during which this member knows one leader, or none.
+// leaderPeriod is a period during which this member has the same leader, or no leader. ctx is canceled at its end.
 type leaderPeriod struct {
 	leader proto.MemberID
 	ctx    context.Context
@@ -19,7 +19,8 @@ func newLeaderPeriod(leader proto.MemberID) *leaderPeriod {
 	return &leaderPeriod{leader, ctx, end}
 }
 
-// WhileLeader returns a context that ends when the leader is no longer the given one, which may be 0 for none.
+// WhileLeader returns a context that is canceled once this member's leader differs from the given leader. 0 stands for
+// no leader.
 func (c *Client) WhileLeader(ctx context.Context, leader proto.MemberID) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	r := c.leader.Load()
@@ -33,8 +34,9 @@ func (c *Client) WhileLeader(ctx context.Context, leader proto.MemberID) (contex
 	}
 }
 
-// publish shows a new status and announces a change of leadership. The period is replaced first, so that a caller of
-// WhileLeader who has seen the new status never gets the old one.
+// publish makes a new status visible to other goroutines, and reports a change of leadership. It replaces the
+// leaderPeriod before the status. Otherwise a caller that has seen the new leader could pass it to WhileLeader, get the
+// old period, and be canceled at once.
 func (a *raftActor) publish(v *raftcore.View) {
 	was, is := a.client.view.Load().Status, v.Status
 	if is.Leader != was.Leader {

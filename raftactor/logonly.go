@@ -5,14 +5,16 @@ import (
 	"troupe/raftactor/internal/raftcore"
 )
 
-// LoseMachine says that Config.Machine will publish nothing more. It is given no further entry or snapshot, and the
-// member goes on voting and appending, serves followers from its WAL, and hands leadership on. It never waits.
+// LoseMachine tells raft that the state machine (Config.Machine) has failed and will apply nothing more. Raft then
+// gives it no further entry or snapshot. The member keeps voting and appending entries. If it leads, it serves
+// followers from its WAL and transfers leadership. LoseMachine never blocks.
 func (c *Client) LoseMachine() { c.complete(&raftcore.MachineLost{}) }
 
-// Members returns the membership that raft follows. Unlike the machine's, it stays current after LoseMachine.
+// Members returns the membership that raft currently uses. Unlike the state machine's membership, it stays up to date
+// after LoseMachine.
 func (c *Client) Members() *proto.Membership { return c.members.Load() }
 
-// AppendedBytes returns about how much raft has appended to the WAL since the start. It never waits.
+// AppendedBytes returns about how many bytes raft has appended to the WAL since the start. It never blocks.
 func (c *Client) AppendedBytes() int64 { return c.appended.Load() }
 
 func (a *raftActor) noteLogOnly(e raftcore.NoteLogOnly) {

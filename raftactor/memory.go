@@ -4,21 +4,22 @@ import (
 	"troupe/raftactor/internal/limits"
 )
 
-// LimitMemory replaces Config.Memory; a bound of zero returns to the configured one. Log counts for at most half of
-// Backlog, and Proposals rises at most to its default. Raft cuts its log in its next turn, at the latest after a tick.
+// LimitMemory overrides Config.Memory while raft runs. A bound of zero restores the configured value. The effective Log
+// is at most half of Backlog, and Proposals cannot rise above its default, or its configured value if that is higher.
+// Raft truncates its in-memory log in its next turn, at the latest after one tick.
 //
-// It never waits, and may be called from an actor's turn.
+// LimitMemory never blocks, so an actor may call it.
 func (c *Client) LimitMemory(m Memory) { c.memory.Set(m) }
 
-// byteLimits returns the configured limits, which follow LimitMemory.
+// byteLimits returns the configured limits, linked to the overrides that LimitMemory sets.
 func (c *Client) byteLimits(cfg *Config) limits.Bytes {
 	bytes := cfg.byteLimits()
 	bytes.Live = &c.memory
 	return bytes
 }
 
-// EntryBytesMax bounds the data of an entry, whatever Config.MaxRequestBytes says.
+// EntryBytesMax limits the size of an entry's data, even if Config.MaxRequestBytes is higher.
 const EntryBytesMax = limits.EntryBytesMax
 
-// Memory bounds what raft holds, in bytes. Zero means the default.
+// Memory limits the memory that raft uses, in bytes. A zero field means the default.
 type Memory = limits.Memory

@@ -7,14 +7,15 @@ import (
 	"troupe/raftactor/internal/raftcore"
 )
 
-// noted is what the server log has last been told.
+// noted records what was last written to the server log.
 type noted struct {
 	leader                 proto.MemberID
-	lastLeader             proto.MemberID // stays while there is no leader
+	lastLeader             proto.MemberID // keeps its value while there is no leader
 	lateRead, timedOutRead time.Time
 }
 
-// noteSlowReads writes etcd's two warnings, which scripts count. Like etcd, it writes one per timeout, not per read.
+// noteSlowReads logs etcd's two warnings about a slow ReadIndex, which operators' scripts count. Like etcd, it logs
+// each warning once for each timeout, and not for each read.
 func (a *raftActor) noteSlowReads(tally raftcore.Tally) {
 	now := a.lastTick
 	retry := a.duration(a.core.ReadRetryTicks())
@@ -29,7 +30,8 @@ func (a *raftActor) noteSlowReads(tally raftcore.Tally) {
 	}
 }
 
-// noteLeaderAsEtcd writes the lines by which scripts count elections. They come from raft.Node, which we do not use.
+// noteLeaderAsEtcd logs the lines by which operators' scripts count elections. In etcd they come from raft.Node, which
+// troupe does not use.
 func (a *raftActor) noteLeaderAsEtcd(e raftcore.NoteLeader) {
 	self := a.cfg.Meta.Member
 	before := a.noted.leader
@@ -44,8 +46,8 @@ func (a *raftActor) noteLeaderAsEtcd(e raftcore.NoteLeader) {
 	}
 }
 
-// noteLeaderChange writes another phrase that scripts count. In etcd it is the error of the reads that a change
-// interrupts. Ours go on, so we log the change itself.
+// noteLeaderChange logs "leader changed", a phrase that operators' scripts count. etcd logs it as the error of the
+// reads that a leader change interrupts. troupe's reads survive a leader change, so the change itself is logged.
 func (a *raftActor) noteLeaderChange(leader proto.MemberID) {
 	if leader == 0 {
 		return
@@ -82,7 +84,7 @@ func (a *raftActor) noteElectionBackoff() {
 		Msg("leaders keep falling silent and coming back; waiting longer before the next election")
 }
 
-// raftcore.NoteSpace writes the two lines of a full disk that concern clients.
+// noteSpace logs that writes are rejected because the WAL's disk is full, or that they are accepted again.
 func (a *raftActor) noteSpace(e raftcore.NoteSpace) {
 	if e.Refused {
 		a.log.Error().Int64("room-bytes", e.Bytes).Msg("the disk of the log is full, writes are refused; " +

@@ -11,20 +11,21 @@ import (
 	"troupe/raftactor/internal/recovery"
 )
 
-// DatabaseState is the place in the log that a copy of the database stands for.
+// DatabaseState is the index, term and membership of the last entry that a copy of the database includes.
 type DatabaseState = membership.DatabaseState
 
 // ConfStateOf returns the voters and learners of a membership, sorted by id.
 func ConfStateOf(m *proto.Membership) *raftpb.ConfState { return membership.ConfStateOf(m) }
 
-// ConfStateRecord returns the database's copy of the configuration.
+// ConfStateRecord returns the write that stores raft's ConfState for a membership in the database.
 func ConfStateRecord(m *proto.Membership) proto.BucketWrite { return membership.ConfStateRecord(m) }
 
 // CountRequests returns how many of the entries can change keys, leases, users or alarms.
 func CountRequests(entries []*raftpb.Entry) int { return logentry.CountRequests(entries) }
 
-// ReplayForRestore turns consecutive entries into batches for a database that is about to get new members. version is
-// this program's. apply must return only when its batch is published.
+// ReplayForRestore converts consecutive entries into batches and passes each to apply. It is for a restore, after which
+// the database gets new members. version is the version of this program. apply must return only after its batch has
+// been applied and published.
 func ReplayForRestore(entries []*raftpb.Entry, m *proto.Membership, version string,
 	apply func(*proto.Batch) error) error {
 	return applyactor.ReplayForRestore(entries, m, version, apply)
@@ -35,7 +36,7 @@ func ReplayEntry(e *raftpb.Entry, m *proto.Membership, version string) (proto.Co
 	return applyactor.ReplayEntry(e, m, version)
 }
 
-// SameMembers reports whether two conf states name the same voters and learners. nil names none.
+// SameMembers reports whether two ConfStates have the same voters and learners. nil counts as an empty ConfState.
 func SameMembers(a, b *raftpb.ConfState) bool { return recovery.SameMembers(a, b) }
 
 // SnapshotConfIsWrong reports whether the WAL's last snapshot record contradicts the members of the database.
@@ -43,13 +44,14 @@ func SnapshotConfIsWrong(r *Recovered, db DatabaseState) bool {
 	return recovery.SnapshotConfIsWrong(r, db)
 }
 
-// CheckOldEtcd refuses a data directory of etcd 3.5 or older whose v2 store holds other members than db, or keys
-// beside which no troupe has served.
+// CheckOldEtcd returns an error for a data directory of etcd 3.5 or older in two cases. Either the directory's v2 store
+// has different members than db, or the v2 store has keys and troupe has never served from the directory.
 func CheckOldEtcd(d Disk, snapDir string, r *Recovered, db DatabaseState) error {
 	return recovery.CheckOldEtcd(d, snapDir, r, db)
 }
 
-// SnapshotAtStart takes a snapshot of a database that lies within the WAL, before the actors start, and updates r.
+// SnapshotAtStart writes a raft snapshot at the database's index, and updates r. That index must lie within the WAL.
+// Call it only before the actors start.
 func SnapshotAtStart(d Disk, snapDir string, l *Log, r *Recovered, db DatabaseState) error {
 	return recovery.SnapshotAtStart(d, snapDir, l, r, db)
 }
@@ -62,15 +64,17 @@ func LatestMembers(r *Recovered, db DatabaseState) *proto.Membership {
 	return recovery.LatestMembers(r, db)
 }
 
-// ForceAlone makes this member the only one of its cluster, as etcd's --force-new-cluster does, and updates r. It
-// returns the removed members, which must never run again. Entries up to keep stay, also if they are not committed.
+// ForceAlone makes this member the only member of its cluster, as etcd's --force-new-cluster does, and updates r. It
+// returns the removed members, which must never run again. The entries up to the index keep are preserved even if they
+// are not committed, unless they would cost this member its vote.
 func ForceAlone(l *Log, r *Recovered, applied, keep proto.Index, m *proto.Membership) ([]proto.MemberID, error) {
 	recovery.KeepThrough(r, keep, applied, m)
 	return recovery.ForceAlone(l, r, applied, m)
 }
 
-// CreateRestoredLog writes the WAL and the .snap file of a member that is restored from a backup. It returns their
-// snapshot and the database's records of the new membership. members must not be empty.
+// CreateRestoredLog writes the WAL and the .snap file of a member that is restored from a backup. It returns the
+// snapshot record of those files, and the writes that store the new membership in the database. members must not be
+// empty.
 func CreateRestoredLog(d Disk, walDir, snapDir string, meta LogMeta, members []proto.Member) (SnapshotRecord,
 	[]proto.BucketWrite, error) {
 	return recovery.CreateRestoredLog(d, walDir, snapDir, meta, members)

@@ -14,16 +14,18 @@ import (
 	"troupe/raftactor/internal/raftcore"
 )
 
-// Transport is where messages to other members go. Package transport implements it over etcd's peer protocol, and the
-// simulator in memory. No method may wait. It must call Client.ReportSnapshot once for each MsgSnap it is given.
+// Transport sends raft messages to other members. Package transport implements it with etcd's peer protocol, and the
+// simulator implements it in memory. No method may block. A Transport must call Client.ReportSnapshot once for each
+// MsgSnap that it is given.
 type Transport interface {
-	// Send takes over the messages. It may drop them, and then reports the member unreachable. The entries in them are
-	// shared and immutable.
+	// Send takes ownership of the messages. It may drop a message, and must then report the receiver as unreachable. The
+	// entries in the messages are shared and immutable.
 	Send(messages []*raftpb.Message)
-	// Forward is Send for each MsgProp. Before the first byte is written, it splits the parcel, and passes the abandoned
-	// part to Client.ReportUndelivered.
+	// Forward is used instead of Send for each MsgProp. Just before it writes the first byte, it must call the proposal's
+	// Split method, and pass the entries whose callers have left to Client.ReportUndelivered.
 	Forward(ForwardedProposal)
-	// Reached is for how long a member has been reached without a break; now is false when it is not reached.
+	// Reached returns how long a member has been reachable without interruption. now is false if the member is currently
+	// unreachable.
 	Reached(id proto.MemberID) (since time.Duration, now bool)
 	// IsEtcd reports whether a member is known to run etcd.
 	IsEtcd(id proto.MemberID) bool
@@ -31,10 +33,11 @@ type Transport interface {
 	SetMembers(*proto.Membership)
 }
 
-// Receive hands raft a message of another member. It never waits and may drop the message.
+// Receive passes a message from another member to raft. It never blocks, and may drop the message.
 //
-// Forwarded proposals share the normal lane with this member's clients. Everything else is replication and takes the
-// control lane, where clients cannot displace it, within a share that leaves room for the completions of wal and store.
+// Forwarded proposals share the normal lane of raft's mailbox with the requests of this member's clients. All other
+// messages go into the control lane, where client requests cannot displace them. They may fill only a part of that
+// lane, so that the completion messages of the wal and store actors always fit.
 func (c *Client) Receive(m *raftpb.Message) {
 	if err := logentry.ValidateMessage(m, c.Status().Member); err != nil {
 		if c.invalidRate.Sample(zerolog.WarnLevel) {
@@ -45,7 +48,7 @@ func (c *Client) Receive(m *raftpb.Message) {
 	}
 	r := &raftcore.Receive{Message: m}
 	if m.GetType() == raftpb.MsgProp {
-		_ = c.ref.Tell(actors.Normal, r) // the proposer's timeout answers what is dropped
+		_ = c.ref.Tell(actors.Normal, r) // if the message is dropped, the proposer times out
 		return
 	}
 	if c.ref.Depth(actors.Control) > limits.InboxPeerControlMax {
@@ -58,20 +61,23 @@ func (c *Client) Receive(m *raftpb.Message) {
 	}
 }
 
-// ReportUnreachable says that a message to a member was dropped, so that raft probes it before sending more.
+// ReportUnreachable tells raft that a message to a member was dropped, so that raft probes that member before it sends
+// more.
 func (c *Client) ReportUnreachable(id proto.MemberID) {
 	if c.ref.Depth(actors.Control) <= limits.InboxPeerControlMax {
-		_ = c.ref.Tell(actors.Control, &raftcore.Unreachable{ID: id}) // the next dropped message reports it again
+		_ = c.ref.Tell(actors.Control, &raftcore.Unreachable{ID: id}) // if dropped, the next lost message reports again
 	}
 }
 
-// ReportUndelivered returns a MsgProp of which no byte reached the leader. Its proposals are made again.
+// ReportUndelivered gives raft back a MsgProp of which no byte has reached the leader. Raft proposes its entries again,
+// unless their callers have left.
 func (c *Client) ReportUndelivered(m *raftpb.Message) {
-	// The timeout answers what is dropped.
+	// If the mailbox drops this message, the proposals time out.
 	_ = c.ref.Tell(actors.Normal, &raftcore.Undelivered{Message: m})
 }
 
-// ReportSnapshot says how the sending of a snapshot ended. Raft sends that member no entries until then.
+// ReportSnapshot tells raft whether a snapshot was delivered to a member. Raft sends that member no entries until it
+// gets this report.
 func (c *Client) ReportSnapshot(id proto.MemberID, delivered bool) {
 	c.complete(&raftcore.SnapshotSent{To: id, Delivered: delivered})
 }
@@ -92,8 +98,9 @@ func (a *raftActor) followMembers() {
 	}
 }
 
-// checkHeartbeat logs etcd's warning about a late heartbeat, which its FAQ explains and operators search for. It goes
-// by the clock: ticks, which the core counts, leave out the time for which the whole process did not run.
+// checkHeartbeat logs etcd's warning about a late heartbeat, which etcd's FAQ explains and operators search for. It
+// measures the delay with the clock. The tick count would miss some delays, because it leaves out the time for which
+// the whole process did not run.
 func (a *raftActor) checkHeartbeat(now time.Time, ticks int) {
 	gap := now.Sub(a.lastTick)
 	a.lastTick = now
@@ -110,11 +117,13 @@ func (a *raftActor) checkHeartbeat(now time.Time, ticks int) {
 		Msg("leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk")
 }
 
-// ReportDown says that all connections of a member have ended and that it refuses new ones. If it leads, an election
-// begins at once. A transport calls it after the last Receive from that member, and only for a troupe member: an etcd
-// leader that is in fact alive would go on renewing leases that its successor lets expire.
+// ReportDown tells raft that all connections to a member have ended, and that the member refuses new connections. If
+// that member is the leader, an election begins at once.
+//
+// A transport must call ReportDown only after the last Receive from that member, and only for a member that runs
+// troupe. If the report is wrong, an etcd leader would go on renewing leases that the new leader lets expire.
 func (c *Client) ReportDown(id proto.MemberID) {
 	if c.ref.Depth(actors.Control) <= limits.InboxPeerControlMax {
-		_ = c.ref.Tell(actors.Control, &raftcore.PeerDown{ID: id}) // if it is dropped, the election timeout decides
+		_ = c.ref.Tell(actors.Control, &raftcore.PeerDown{ID: id}) // if this is dropped, the election timeout applies
 	}
 }

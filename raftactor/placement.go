@@ -9,13 +9,14 @@ import (
 	"troupe/raftactor/internal/raftcore"
 )
 
-// placementState is what raft publishes about where leaders and clients are better off.
+// placementState has the values that raft publishes for Client.Placement and Client.OthersMayHaveQuorum.
 type placementState struct {
 	placementResult atomic.Pointer[proto.Placement]
 	elsewhere       atomic.Bool
 }
 
-// Placement is this member's judgement of who should lead. It is the zero value unless the member leads.
+// Placement returns this member's decision on whether another voter should lead. It returns the zero value unless this
+// member is the leader.
 func (c *Client) Placement() proto.Placement {
 	if p := c.placement.placementResult.Load(); p != nil && c.Status().IsLeader() {
 		return *p
@@ -23,8 +24,8 @@ func (c *Client) Placement() proto.Placement {
 	return proto.Placement{}
 }
 
-// OthersMayHaveQuorum reports whether there can be a quorum without this member. There cannot with fewer than three
-// voters, or while too many of them are known to be down.
+// OthersMayHaveQuorum reports whether the other members may be able to form a quorum without this member. It is false
+// if the cluster has fewer than three voters, or while too many of the other voters are known to be down.
 func (c *Client) OthersMayHaveQuorum() bool { return c.placement.elsewhere.Load() }
 
 func (cfg *Config) placement() raftcore.PlacementConfig {

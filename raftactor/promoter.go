@@ -16,11 +16,12 @@ import (
 // ErrLearnerReadOnly refuses the promotion of a read-only learner.
 var ErrLearnerReadOnly = errors.New("cannot promote a learner that runs with --learner-role=read-only")
 
-// AskLearner fetches a learner's policy. It is called in raft's turn and must not wait. It calls answer exactly once,
-// from any goroutine, with the zero policy if the learner did not give one.
+// AskLearner fetches a learner's policy. It is called on the raft actor's goroutine, and must not block. It must call
+// answer exactly once, from any goroutine. If the learner did not report a policy, it passes the zero policy.
 type AskLearner func(learner proto.Member, answer func(proto.LearnerPolicy))
 
-// promoter runs the promotion planner inside the raft actor, so that a decision is proposed in the turn that made it.
+// promoter runs the promotion planner inside the raft actor. Each decision is thus proposed in the same turn in which
+// it was made, before raft's state can change.
 type promoter struct {
 	planner  *promotion.Planner
 	core     *raftcore.Core
@@ -44,7 +45,7 @@ func (p *promoter) tick(self actors.Self[raftcore.Message], now time.Time, count
 	if p.ask == nil && p.policyOf == nil || count == 0 {
 		return
 	}
-	// Ticks leave out the time for which the process did not run.
+	// count leaves out any time for which the process was paused, so check the clock for such a pause.
 	if now.Sub(p.lastTick) >= p.election {
 		p.planner.Reset()
 	}
@@ -56,7 +57,7 @@ func (p *promoter) tick(self actors.Self[raftcore.Message], now time.Time, count
 	if d.Action != "" {
 		line := p.log.Info
 		if d.Action == promotion.RemoveDead {
-			line = p.log.Warn // it cannot be undone
+			line = p.log.Warn // a removal cannot be undone
 		}
 		p.describeDecision(line(), d).Msg("proposing an automatic membership change")
 		p.core.ProposeDecision(d,

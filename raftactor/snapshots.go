@@ -20,25 +20,27 @@ import (
 	"troupe/raftactor/internal/walactor"
 )
 
-// Database is the state machine's storage, as snapshots between members need it.
+// Database gives access to the state machine's database, for the snapshots that members send each other.
 type Database interface {
-	// Export opens a consistent copy that holds at least what is published now.
+	// Export opens a consistent copy of the database. The copy includes at least everything that is published now.
 	Export(ctx context.Context) (state DatabaseState, content io.ReadCloser, size int64, err error)
 	// Inspect checks that a received file can be installed, without changing it.
 	Inspect(path string) (DatabaseState, error)
 }
 
-// Snapshots makes and takes the snapshots that members send each other. Its methods block; the transport calls them.
+// Snapshots creates the snapshots that this member sends to others, and receives the snapshots that others send. The
+// transport calls its methods, which block.
 type Snapshots struct {
 	client   *Client
 	database Database
 	cluster  proto.ClusterID
 	dir      snapdb.Dir
 	meter    *walactor.Meter
-	// receiving is held while a snapshot is received, so that they take the disk space of one.
+	// receiving is held while a snapshot is being received, so that only one incoming snapshot takes disk space at a time.
 	receiving sync.Mutex
-	// taken is the last snapshot that raft may have taken. Without a state machine, its file stays for the next start,
-	// and is deleted when the one after its successor arrives.
+	// taken is the index of the last received snapshot that raft may have accepted. If the member has lost its state
+	// machine, that snapshot is not installed, and its file stays for the next start. The file is deleted when the second
+	// snapshot after it arrives.
 	taken proto.Index
 }
 
@@ -47,10 +49,10 @@ var (
 	errSnapshotBusy = errors.New("raftactor: another snapshot is being received or installed")
 )
 
-// Snapshots returns this member's end of snapshot transfers.
+// Snapshots returns the object through which the transport sends and receives this member's snapshots.
 func (c *Client) Snapshots() *Snapshots { return &c.snapshots }
 
-// Open returns a snapshot of the present state and the database that goes with it.
+// Open returns a raft snapshot of the current state, with the content and the size of the matching database.
 func (s *Snapshots) Open(ctx context.Context) (*raftpb.Snapshot, io.ReadCloser, int64, error) {
 	if s.database == nil {
 		return nil, nil, 0, errNoDatabase
@@ -89,7 +91,7 @@ func (s *Snapshots) Receive(ctx context.Context, m *raftpb.Message, database io.
 	if err := s.client.ref.Tell(actors.Control, offer); err != nil {
 		return errors.Join(rafterr.FromRuntime(err), s.dir.Remove(install.Index))
 	}
-	// Only raft's answer tells whether the WAL refers to the file, so the sender's going away does not end the wait.
+	// Keep waiting even if the sender disconnects. Only raft's response shows whether the WAL refers to the file.
 	taken, err := s.client.ref.Await(context.WithoutCancel(ctx), offer.Taken)
 	if taken || err != nil {
 		s.taken = install.Index
@@ -98,7 +100,7 @@ func (s *Snapshots) Receive(ctx context.Context, m *raftpb.Message, database io.
 	return s.dir.Remove(install.Index)
 }
 
-// save makes the database durable if it is what the metadata describes.
+// save stores a received database durably, if it matches the snapshot's metadata.
 func (s *Snapshots) save(snapshot *raftpb.Snapshot, database io.Reader) (*proto.Install, error) {
 	defer s.meter.StartDatabaseSave()()
 	meta := snapshot.GetMetadata()
@@ -124,8 +126,9 @@ func (s *Snapshots) save(snapshot *raftpb.Snapshot, database io.Reader) (*proto.
 	})
 }
 
-// FinishInstall completes the install of a leader's snapshot that a crash interrupted: the WAL starts at index, and the
-// database, which must be closed, is older. check may refuse the snapshot's file; nothing has changed then.
+// FinishInstall completes the installation of a leader's snapshot after a crash has interrupted it. In that state the
+// WAL starts at index, but the database file is older. The database must be closed. If check rejects the snapshot's
+// file, FinishInstall fails without changing anything.
 func FinishInstall(d Disk, snapDir, database string, index proto.Index, check func(path string) error) error {
 	err := snapdb.Dir{Disk: d, Name: snapDir}.Promote(index, database, check)
 	if err != nil {
@@ -140,7 +143,7 @@ func FinishInstall(d Disk, snapDir, database string, index proto.Index, check fu
 func (s *Snapshots) configure(cfg *Config, meter *walactor.Meter) {
 	dir := snapdb.Dir{Disk: cfg.Disk, Name: cfg.SnapDir, TimeSync: meter.StartDatabaseSync}
 	if cfg.Database != nil {
-		// The database has reached the start of the WAL, so nothing refers to what a crash left here.
+		// The database is at least at the start of the WAL, so no received snapshot that a crash has left here is needed.
 		if err := dir.Clear(); err != nil {
 			cfg.Logger.Warn().Err(err).Msg("could not delete an unused database snapshot")
 		}

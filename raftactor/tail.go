@@ -16,10 +16,10 @@ import (
 // Tail reads committed entries from the WAL of a running member, and keeps them from being purged.
 type Tail = walactor.Tail
 
-// ErrNotRetained means that entries were purged, or that a leader's snapshot took their place.
+// ErrNotRetained means that the requested entries were purged from the WAL, or replaced by a leader's snapshot.
 var ErrNotRetained = wal.ErrNotRetained
 
-// Tail returns a reader of the log that Spawn was given. A member has at most one.
+// Tail returns a reader of log, which must be the Log that was passed to Spawn. A member may have at most one Tail.
 func (c *Client) Tail(log *Log) *Tail { return walactor.NewTail(log, c.awaitConfirmed, c.wal.Tell) }
 
 func (c *Client) awaitConfirmed(ctx context.Context, index proto.Index) error {

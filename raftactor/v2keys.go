@@ -6,7 +6,8 @@ import (
 	"troupe/raftactor/internal/recovery"
 )
 
-// reviewV2Keys warns of v2 keys with which the member starts, and reports whether troupe has served from its directory.
+// reviewV2Keys logs a warning if the member's data directory has keys of etcd's v2 API. It reports whether troupe has
+// served from this directory before.
 func reviewV2Keys(cfg *Config, r *Recovered) (served bool, _ error) {
 	db := DatabaseState{Index: cfg.AppliedAtStart, Membership: cfg.Membership}
 	v2, err := recovery.FindV2Keys(cfg.Disk, cfg.SnapDir, r, db)

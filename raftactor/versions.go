@@ -5,8 +5,8 @@ import (
 )
 
 type (
-	// Versions is the running actor that keeps the versions of the cluster.
+	// Versions is the handle of the running actor that maintains the cluster's versions.
 	Versions = versionsactor.Versions
-	// VersionsConfig says how they are kept. Membership must be set.
+	// VersionsConfig configures the Versions actor. Its Membership field must be set.
 	VersionsConfig = versionsactor.Config
 )

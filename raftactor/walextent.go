@@ -9,13 +9,14 @@ import (
 	"troupe/raftactor/internal/wal"
 )
 
-// ReachBackInLog returns r, which InspectLog has read from dir, with the earlier entries that the WAL's segments still
-// hold, at least back to those after index if it can. The result's After says how far they reach.
+// ReachBackInLog extends r, which InspectLog has read from dir, with earlier entries. The result has all entries after
+// index, as far as the WAL's segments still hold them. Its After field shows how far back the entries reach.
 func ReachBackInLog(d Disk, dir string, r *Recovered, index proto.Index) (*Recovered, error) {
 	return wal.ReachBack(d, dir, r, index)
 }
 
-// registerExtent exports which entries the WAL holds, so that doctor can rank the members' logs. r may be nil.
+// registerExtent registers the gauges for the range of entries in the WAL, which troupectl doctor uses to compare the
+// members' logs. r may be nil.
 func registerExtent(r prometheus.Registerer, log *Log) error {
 	if r == nil {
 		return nil

@@ -6,28 +6,33 @@ import (
 	"troupe/raftactor/internal/wal"
 )
 
-// LogOrigin is what a WAL shows about where its member's files come from.
+// LogOrigin is the evidence in a WAL of how its member's data was first created.
 type LogOrigin = recovery.Origin
 
-// TraceLogOrigin reads the whole WAL of the member self. It takes no lock, and nobody may be writing to the WAL.
+// TraceLogOrigin reads the whole WAL of the member self to determine its LogOrigin. It takes no lock, so nobody may be
+// writing to the WAL.
 func TraceLogOrigin(d Disk, dir string, self proto.MemberID) (LogOrigin, error) {
 	return recovery.TraceOrigin(d, dir, self)
 }
 
-// LookUpLogMeta returns whose WAL a directory holds, also if it is damaged. It returns zero if no segment says so, and
-// an error if one that could not be read may.
+// LookUpLogMeta returns the member and cluster IDs of the WAL in dir, even if the WAL is corrupt. It returns the zero
+// LogMeta if no segment has the IDs. It then also returns an error if a segment could not be read, because that segment
+// may have them.
 func LookUpLogMeta(d Disk, dir string) (LogMeta, error) { return wal.ReadMeta(d, dir) }
 
-// ReadLogMeta is LookUpLogMeta for a caller that decides nothing by it: it returns zero after a failed read, too.
+// ReadLogMeta is like LookUpLogMeta, but ignores a read error and returns the zero LogMeta. Do not base a decision on
+// its result.
 func ReadLogMeta(d Disk, dir string) LogMeta {
 	meta, _ := LookUpLogMeta(d, dir)
 	return meta
 }
 
-// LookUpLastLogWriter returns whose WAL was last synced in dir, even if its segments are gone, or zero.
+// LookUpLastLogWriter returns the member and cluster IDs of the WAL that was last synced in dir, even if the WAL's
+// segments are gone. It returns the zero LogMeta if dir has no valid SyncPointFile.
 func LookUpLastLogWriter(d Disk, dir string) (LogMeta, error) { return wal.LastWriter(d, dir) }
 
-// LastLogWriter is LookUpLastLogWriter for a caller that decides nothing by it: it returns zero after a failed read.
+// LastLogWriter is like LookUpLastLogWriter, but ignores a read error and returns the zero LogMeta. Do not base a
+// decision on its result.
 func LastLogWriter(d Disk, dir string) LogMeta {
 	meta, _ := LookUpLastLogWriter(d, dir)
 	return meta
