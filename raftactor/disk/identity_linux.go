@@ -9,8 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Identity implements IdentityOf by the inode number and the birth time, which no copy can set. Without birth times it
-// uses the file handle, which holds the inode's generation. The device number is no part: it can change at a reboot.
+// Identity implements File. It hashes the file's inode number and birth time, which a copy cannot preserve. If the file
+// system has no birth times, it hashes the file handle, which includes the inode's generation number. The device number
+// is left out, because it can change at a reboot.
 func (o *osFile) Identity() (Identity, error) {
 	fd := int(o.Fd())
 	const fields = unix.STATX_INO | unix.STATX_BTIME
@@ -32,7 +33,7 @@ func (o *osFile) Identity() (Identity, error) {
 	return hashIdentity(handle.Bytes()), nil
 }
 
-// unsupported reports whether the kernel, the file system or a sandbox does not offer a call.
+// unsupported reports whether err means that the kernel, the file system or a sandbox does not support a system call.
 func unsupported(err error) bool {
 	refusals := []error{unix.ENOSYS, unix.EOPNOTSUPP, unix.EPERM, unix.EACCES, unix.EINVAL, unix.EOVERFLOW}
 	return slices.ContainsFunc(refusals, func(refusal error) bool { return errors.Is(err, refusal) })

@@ -16,11 +16,12 @@ import (
 
 const segmentExtension = ".wal"
 
-// Pinned is the operating system's file system for a running member. After Pin it reaches the member's directories by
-// their descriptors. If they are moved or mounted over, the files in them therefore stay consistent, and nothing is
-// written to whatever has taken their path. A deleted directory behaves like a full one, which a member survives.
+// Pinned is the Disk of a running member. After Pin, it accesses the member's WAL and snapshot directories through open
+// descriptors instead of by path. If the directories are moved or mounted over, the member's files therefore stay
+// consistent, and nothing is written to whatever is now at their path. A deleted directory is reported as a full disk,
+// which a member survives.
 //
-// The zero value is OS.
+// The zero value behaves like OS.
 type Pinned struct {
 	osDisk
 	mu   sync.Mutex
@@ -29,7 +30,8 @@ type Pinned struct {
 	newest *os.File
 }
 
-// Pin opens the two directories and the newest segment. No segment may be created meanwhile.
+// Pin opens the WAL directory, the snapshot directory and the newest WAL segment. No segment may be created while Pin
+// runs.
 func (d *Pinned) Pin(walDir, snapDir string) error {
 	wal, err := os.Open(walDir)
 	if err != nil {
@@ -56,31 +58,33 @@ func (d *Pinned) Unpin() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, dir := range d.dirs {
-		_ = dir.Close() // nothing was written through it
+		_ = dir.Close() // opened read-only
 	}
-	_ = d.newest.Close() // likewise
+	_ = d.newest.Close() // opened read-only
 }
 
-// follow makes a segment the newest. If it cannot be opened, none is watched until the next.
+// follow opens the segment at path, and records it as the newest segment. If the open fails, no segment is tracked
+// until the next call.
 func (d *Pinned) follow(path string) error {
 	file, err := d.open(path, os.O_RDONLY)
 	d.mu.Lock()
 	previous := d.newest
 	d.newest = file
 	d.mu.Unlock()
-	_ = previous.Close() // nothing was written through it
+	_ = previous.Close() // opened read-only
 	return err
 }
 
-// Misplaced returns the path of the newest segment if that path leads to another file or to none. It returns "" if the
-// segment is in place, and if that cannot be told.
+// Misplaced returns the path of the newest WAL segment if the file at that path is missing, or is not the open segment.
+// It returns "" if the segment is in place, or if that cannot be determined.
 func (d *Pinned) Misplaced() string {
 	file := d.newestSegment()
 	if file == nil {
 		return ""
 	}
 	atPath, pathErr := os.Stat(file.Name())
-	open, err := file.Stat() // fails if another segment has followed, so that this one may have been purged
+	// file.Stat fails if follow has closed file for a newer segment. The old segment may then have been purged.
+	open, err := file.Stat()
 	gone := errors.Is(pathErr, fs.ErrNotExist) || errors.Is(pathErr, unix.ENOTDIR)
 	if err == nil && (gone || pathErr == nil && !os.SameFile(atPath, open)) {
 		return file.Name()
@@ -94,7 +98,8 @@ func (d *Pinned) newestSegment() *os.File {
 	return d.newest
 }
 
-// newestDeleted reports whether the pinned directory, wherever that is now, has lost the newest segment.
+// newestDeleted reports whether the newest WAL segment has been deleted from the pinned directory, wherever that
+// directory is now.
 func (d *Pinned) newestDeleted() bool {
 	file := d.newestSegment()
 	if file == nil {
@@ -112,7 +117,8 @@ func (d *Pinned) pinned(dir string) *os.File {
 	return d.dirs[filepath.Clean(dir)]
 }
 
-// at makes a system call with a directory's descriptor and a name relative to it.
+// at runs a system call on path. If path is a pinned directory or is directly inside one, call gets that directory's
+// descriptor and a name relative to it. Otherwise call gets AT_FDCWD and path.
 func (d *Pinned) at(operation, path string, call func(dir int, name string) error) error {
 	dir := d.pinned(path)
 	name := "."
@@ -132,7 +138,7 @@ func (d *Pinned) at(operation, path string, call func(dir int, name string) erro
 	return nil
 }
 
-// withDescriptor keeps the descriptor from being closed and reused during the call.
+// withDescriptor runs call with the file's descriptor, which cannot be closed and reused until call returns.
 func withDescriptor(file *os.File, call func(fd int) error) error {
 	raw, err := file.SyscallConn()
 	if err != nil {
@@ -159,7 +165,8 @@ func (d *Pinned) open(path string, flags int) (file *os.File, err error) {
 	return file, err
 }
 
-// fullIfDeleted makes Full hold for a write that has failed because a pinned directory is being deleted.
+// fullIfDeleted adds ENOSPC to the error of a write that has failed because a pinned directory is being deleted. Full
+// then returns true for the error, so the member handles it like a full disk.
 func (d *Pinned) fullIfDeleted(path string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) && d.pinned(filepath.Dir(path)) != nil {
 		return fmt.Errorf("%w, which counts as %w", err, unix.ENOSPC)
@@ -185,8 +192,8 @@ func (d *Pinned) Create(path string) (File, error) {
 	return &osFile{File: file}, nil
 }
 
-// Rename implements Disk. A segment that was deleted with the rest of the WAL needs no name. Failing would end the
-// process, and with it what may be the only copy of the data.
+// Rename implements Disk. If a new segment was deleted together with the rest of the WAL before it could be renamed,
+// Rename reports success. An error would end the process, which may hold the only remaining copy of the data.
 func (d *Pinned) Rename(from, to string) error {
 	if filepath.Dir(from) != filepath.Dir(to) || d.pinned(filepath.Dir(from)) == nil {
 		return d.osDisk.Rename(from, to)
@@ -197,8 +204,8 @@ func (d *Pinned) Rename(from, to string) error {
 	switch {
 	case filepath.Ext(to) != segmentExtension:
 		return d.fullIfDeleted(from, err)
-	case err == nil && !d.newestDeleted(): // a new segment does not make up for a lost one
-		_ = d.follow(to) // the segment has its name
+	case err == nil && !d.newestDeleted(): // keep tracking a deleted segment, so that Misplaced reports the loss
+		_ = d.follow(to) // the rename has succeeded in any case
 	case errors.Is(err, fs.ErrNotExist) && d.newestDeleted():
 		return nil
 	}
@@ -225,7 +232,8 @@ func (d *Pinned) List(dir string) ([]string, error) {
 	return names, err
 }
 
-// MakeDir implements Disk. It does not bring a pinned directory back.
+// MakeDir implements Disk. It does nothing for a pinned directory, so it does not recreate one that was moved or
+// deleted.
 func (d *Pinned) MakeDir(dir string) error {
 	if d.pinned(dir) != nil {
 		return nil

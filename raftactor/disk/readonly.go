@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ReadOnly returns the operating system's file system with every change refused. It opens only regular files. Its
-// locks are shared: they exclude a running member, but not other readers.
+// ReadOnly returns a Disk for the operating system's file system that rejects every change. It opens only regular
+// files. Its file locks are shared locks, so they exclude a running member but not other readers.
 func ReadOnly() Disk { return readOnlyDisk{} }
 
 type readOnlyDisk struct{}
@@ -41,7 +41,8 @@ func (readOnlyDisk) Open(path string) (File, error) {
 
 type readOnlyFile struct{ osFile }
 
-// Lock succeeds on a file system without locks, where no member can run.
+// Lock takes a shared lock, and fails only if another process holds an exclusive lock. It succeeds on a file system
+// that has no locks, because no member can be running there.
 func (r *readOnlyFile) Lock() error {
 	err := retryInterrupted(func() error { return unix.Flock(int(r.Fd()), unix.LOCK_SH|unix.LOCK_NB) })
 	if errors.Is(err, unix.EWOULDBLOCK) {

@@ -11,22 +11,22 @@ func (osDisk) Unlink(path string) (File, error) { return new(Pinned).Unlink(path
 
 // Unlink implements Disk.
 func (d *Pinned) Unlink(path string) (File, error) {
-	// Without O_NONBLOCK, the call would wait for another process to give up its lease.
+	// Without O_NONBLOCK, the open would block while another process holds a file lease (F_SETLEASE) on the file.
 	file, err := d.open(path, os.O_RDWR|unix.O_NOFOLLOW|unix.O_NONBLOCK)
 	if err != nil {
 		return nil, d.Remove(path)
 	}
 	err = d.Remove(path)
 	if err != nil || !isLastReference(file) {
-		_ = file.Close() // nothing was written through it
+		_ = file.Close() // nothing was written to file
 		return nil, err
 	}
 	return &osFile{File: file}, nil
 }
 
-// isLastReference reports whether a file has no name left and nobody else has it open or mapped. The kernel grants a
-// write lease only to the sole user. Network and overlay file systems do not know all users, so only ext4 and XFS
-// are trusted. The store's boltfile package has the same rule.
+// isLastReference reports whether f has no links left, and nobody else has the file open or mapped. It tests the latter
+// by taking a write lease, which the kernel grants only to a file's sole user. Network and overlay file systems cannot
+// track all users, so the result is true only on ext4 and XFS. The store's boltfile package uses the same rule.
 func isLastReference(f *os.File) bool {
 	var stat unix.Stat_t
 	var fs unix.Statfs_t
