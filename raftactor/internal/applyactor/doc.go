@@ -1,3 +1,4 @@
-// Package applyactor is the actor that turns committed entries into batches for the Machine. It owns the membership in
-// force at each entry, and tells raft of each change before the batch goes on.
+// Package applyactor is the actor that converts committed entries into batches for the state machine. It tracks the
+// membership that is in force at each entry. It reports each membership change to raft before it passes the batch to
+// the state machine.
 package applyactor

@@ -13,9 +13,10 @@ import (
 	"troupe/raftactor/internal/raftcore"
 )
 
-// ReplayForRestore turns consecutive entries into batches for the state machine of a database that is about to get new
-// members. It still follows the old ones, because a restore compares them with a configuration file. version is this
-// program's. apply must return only when its batch is published.
+// ReplayForRestore converts consecutive entries into batches and passes each to apply. It is for a restore, after which
+// the database gets new members. It still applies the old cluster's membership changes, because a restore compares the
+// old members with a configuration file. version is the version of this program. apply must return only after its batch
+// has been applied and published.
 func ReplayForRestore(entries []*raftpb.Entry, m *proto.Membership, version string,
 	apply func(*proto.Batch) error) error {
 	batch := &proto.Batch{}
@@ -39,7 +40,8 @@ func ReplayForRestore(entries []*raftpb.Entry, m *proto.Membership, version stri
 
 // ReplayEntry is ReplayForRestore for one entry. It returns the entry's command and the membership after it.
 func ReplayEntry(e *raftpb.Entry, m *proto.Membership, version string) (proto.Command, *proto.Membership, error) {
-	core := Core{Membership: m, Version: version, LearnersMax: math.MaxInt} // the log does not have --max-learners
+	// The log does not record --max-learners, so allow any number of learners.
+	core := Core{Membership: m, Version: version, LearnersMax: math.MaxInt}
 	command, err := core.replay(e)
 	if err != nil {
 		return command, m, fmt.Errorf("entry %d cannot be applied: %w", e.GetIndex(), err)
@@ -47,7 +49,7 @@ func ReplayEntry(e *raftpb.Entry, m *proto.Membership, version string) (proto.Co
 	return command, core.Membership, nil
 }
 
-// replay returns the command of one entry. An entry that would stop a member is an error.
+// replay returns the command for one entry. If the entry would make a running member panic, replay returns an error.
 func (a *Core) replay(e *raftpb.Entry) (c proto.Command, err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
@@ -67,7 +69,7 @@ func (a *Core) replay(e *raftpb.Entry) (c proto.Command, err error) {
 	}
 	set := request.GetClusterMemberAttrSet()
 	if set != nil && a.Membership.Member(proto.MemberID(set.GetMember_ID())) == nil {
-		return c, nil // a name is not worth a failed restore
+		return c, nil // the attributes of an unknown member must not fail a restore
 	}
 	a.normal(&c, e, &raftcore.Propose{Request: request})
 	return c, nil
