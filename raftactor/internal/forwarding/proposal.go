@@ -1,5 +1,5 @@
-// Package forwarding keeps forwarded proposals together with their callers, so that a transport can leave out at the
-// last moment those whose callers have left.
+// Package forwarding keeps the proposals that a follower forwards together with their callers. Just before it sends a
+// message, the transport can then leave out the proposals whose callers have stopped waiting.
 package forwarding
 
 import (
@@ -8,24 +8,26 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Caller is whoever waits for a proposal. A context.Context is one. It is asked from any goroutine, and must not wait.
+// Caller represents whoever waits for a proposal. Any context.Context is a Caller. Err may be called from any
+// goroutine, and must not block.
 type Caller interface {
-	// Err is nil until the caller has left.
+	// Err returns nil until the caller has stopped waiting.
 	Err() error
 }
 
-// Left reports whether a caller has left. A nil one never does.
+// Left reports whether a caller has stopped waiting. It returns false for a nil Caller.
 func Left(c Caller) bool { return c != nil && c.Err() != nil }
 
-// Proposal is a message to another member. Neither it nor its parts may be changed.
+// Proposal is a raft message for another member, with the callers of its entries. Neither the Proposal nor anything
+// that it refers to may be modified.
 type Proposal struct {
 	Message *raftpb.Message
 	// Callers is empty, or has one element for each entry of a MsgProp.
 	Callers []Caller
 }
 
-// Split divides the message into the entries that may be sent now, and those whose callers have left. A message that
-// would have no entries is nil.
+// Split divides the message in two. wanted has the entries whose callers are still waiting, and abandoned has the
+// entries whose callers have left. A message that would have no entries is nil.
 func (p Proposal) Split() (wanted Proposal, abandoned *raftpb.Message) {
 	if !p.Abandoned() {
 		return p, nil
@@ -46,7 +48,8 @@ func (p Proposal) Split() (wanted Proposal, abandoned *raftpb.Message) {
 // Abandoned reports whether any of the callers has left.
 func (p Proposal) Abandoned() bool { return slices.ContainsFunc(p.Callers, Left) }
 
-// with returns the proposal with other entries. It keeps the term, which is the mark of the attempt.
+// with returns a copy of the message that has the given entries, or nil if there are none. The copy keeps the message's
+// Term, by which the proposer identifies this attempt to forward the entries.
 func (p Proposal) with(entries []*raftpb.Entry) *raftpb.Message {
 	if len(entries) == 0 {
 		return nil
