@@ -7,26 +7,27 @@ import (
 	"troupe/raftactor/internal/wal"
 )
 
-// EntryBytesMax bounds the data of an entry, whatever Config.MaxRequestBytes says. With its headers, an entry must fit
-// into a WAL record and a peer message.
+// EntryBytesMax limits the size of an entry's data, even if Config.MaxRequestBytes is higher. With its headers, an
+// entry must fit into a WAL record and into a peer message.
 const EntryBytesMax = wal.RecordBytesMax - 1<<20
 
-// Memory bounds what raft holds, in bytes. Zero means the default. No bound refuses a single entry for its size.
+// Memory limits the memory that raft uses, in bytes. A zero field means the default. A single entry is never rejected
+// just because it is larger than one of these limits.
 type Memory struct {
-	// Proposals bounds the proposals without an answer.
+	// Proposals limits the pending proposals, which have not had their response yet.
 	Proposals int64
 	// Log bounds the applied entries that are kept for slow followers.
 	Log int64
-	// Backlog bounds a follower's log in memory while its apply is behind.
+	// Backlog limits a follower's in-memory log while the follower is behind with applying entries.
 	Backlog int64
 }
 
-// LiveMemory holds the bounds that any goroutine may change while raft runs. In the zero value none is set.
+// LiveMemory holds overrides of Memory that any goroutine may change while raft runs. The zero value overrides nothing.
 type LiveMemory struct {
 	proposals, log, backlog atomic.Int64
 }
 
-// Set replaces the configured Memory. A bound that is not positive returns to its configured value.
+// Set overrides the configured Memory. A field of m that is not positive restores the configured value.
 func (l *LiveMemory) Set(m Memory) {
 	l.proposals.Store(max(m.Proposals, 0))
 	l.log.Store(max(m.Log, 0))
@@ -36,8 +37,8 @@ func (l *LiveMemory) Set(m Memory) {
 // Bytes are the limits in bytes that depend on the configuration. The zero value gives the defaults.
 type Bytes struct {
 	Memory
-	// RaisedBy is how far MaxRequestBytes exceeds its default. Queues grow by as much, so that the largest request
-	// and ordinary traffic do not shut each other out.
+	// RaisedBy is the amount by which MaxRequestBytes exceeds its default. The queue limits grow by the same amount, so
+	// that a request of the largest size and ordinary traffic do not crowd each other out.
 	RaisedBy int
 	// Live overrides Memory where it is set. It may be nil.
 	Live *LiveMemory
@@ -48,22 +49,22 @@ func NewBytes(m Memory, requestBytesMax int) Bytes {
 	return Bytes{Memory: m, RaisedBy: max(0, requestBytesMax-MaxRequestBytesDefault)}
 }
 
-// LogBytes is the current Memory.Log or its default.
+// LogBytes returns the value of Memory.Log that is currently in effect, or its default.
 func (b Bytes) LogBytes() uint64 {
 	configured := cmp.Or(b.Log, LogBytesMax)
 	if b.Live == nil {
 		return uint64(configured)
 	}
 	bytes := cmp.Or(b.Live.log.Load(), configured)
-	// Applied entries count in the backlog. If they filled it, a follower would drop every append that arrives while
-	// it applies the previous one.
+	// Applied entries count toward the backlog limit, so let them use at most half of it. If they filled it, a follower
+	// would drop every append that arrives while it is applying the previous append.
 	if backlog := b.Live.backlog.Load(); backlog > 0 {
 		bytes = min(bytes, backlog/2)
 	}
 	return uint64(bytes)
 }
 
-// BacklogBytes is the current Memory.Backlog or its default.
+// BacklogBytes returns the value of Memory.Backlog that is currently in effect, or its default.
 func (b Bytes) BacklogBytes() uint64 {
 	configured := cmp.Or(b.Backlog, logBytesBacklogMax)
 	if b.Live == nil {
@@ -72,7 +73,7 @@ func (b Bytes) BacklogBytes() uint64 {
 	return uint64(cmp.Or(b.Live.backlog.Load(), configured))
 }
 
-// Pending bounds the proposals without an answer, and the normal lane of raft's mailbox.
+// Pending returns the byte limit for pending proposals, which also applies to the normal lane of raft's mailbox.
 func (b Bytes) Pending() int {
 	bytes := cmp.Or(b.Proposals, ProposalsPendingBytesMax)
 	if b.Live != nil {
@@ -85,8 +86,9 @@ func (b Bytes) pendingMax() int {
 	return max(int(b.Proposals), ProposalsPendingBytesMax) + b.RaisedBy
 }
 
-// Uncommitted is raft's MaxUncommittedEntriesSize, which counts a leader's entries until they are applied. Beyond it
-// raft refuses everything, so it is above all that a member admits itself.
+// Uncommitted returns the value for raft's MaxUncommittedEntriesSize. A leader's entries count toward that limit until
+// they are applied. Beyond the limit raft drops every proposal, so the value is higher than the total that the member's
+// own limits admit.
 func (b Bytes) Uncommitted() uint64 {
 	return uint64(b.pendingMax()) + ProposalsOwnBytesMax + 2*CommittedBytesMax
 }

@@ -1,3 +1,3 @@
-// Package limits holds the bounds that raft's core, its mailbox and apply share, each with its reason. They are in one
-// place because they depend on each other.
+// Package limits defines the limits that raft's core, its mailbox and the apply actor share, each with its reason. They
+// are in one place because they depend on each other.
 package limits
