@@ -1,3 +1,4 @@
-// Package logentry decides what may enter the log, from a client or from a peer, and gives out and reads the request
-// IDs of entries. An entry that a member cannot decode would stop it at every start.
+// Package logentry validates what clients and peers may put into the raft log. That matters because an entry that a
+// member cannot decode would stop that member at every start. The package also generates and reads the request IDs of
+// entries.
 package logentry

@@ -7,7 +7,7 @@ import (
 	"troupe/raftactor/internal/wal"
 )
 
-// Bytes is what an entry counts for: its data and about what term, index and type take.
+// Bytes returns the size that an entry counts for in limits: its data, plus an estimate for its term, index and type.
 func Bytes(e *raftpb.Entry) uint64 { return wal.EntryBytes(e) }
 
 // TotalBytes is the sum of Bytes.
@@ -21,13 +21,13 @@ func TotalBytes(entries []*raftpb.Entry) (bytes int64) {
 // IsConfChange reports whether an entry changes the membership.
 func IsConfChange(e *raftpb.Entry) bool { return e.GetType() == raftpb.EntryConfChange }
 
-// HasApplicable reports whether the request has content for the store.
+// HasApplicable reports whether a request has any operation that the store can apply.
 func HasApplicable(r *etcdserverpb.InternalRaftRequest) bool {
 	return r.Range != nil || r.Txn != nil || r.Alarm != nil || hasContent(r)
 }
 
-// CountRequests returns how many of the entries can change keys, leases, users or alarms. One that cannot be decoded
-// counts.
+// CountRequests returns how many of the entries can change keys, leases, users or alarms. An entry that cannot be
+// decoded is counted too.
 func CountRequests(entries []*raftpb.Entry) (n int) {
 	for _, e := range entries {
 		if e.GetType() != raftpb.EntryNormal {

@@ -12,11 +12,12 @@ import (
 
 var errNoRequest = errors.New("it proposes an entry that is not a request")
 
-// admitRequest makes sure that every kind of member reads a forwarded v3 entry alike. r is scratch space.
-//
-// What only etcd 3.5 and 3.6 decode is refused, because it would stop etcd 3.7 and troupe 0.4. But those two forward
-// a client's field of the wrong wire type, for which 3.5 skips the entry or panics. Such a field has no effect, so the
-// entry is encoded again without it. All other entries keep their bytes, by which a troupe proposer recognizes them.
+// admitRequest checks a v3 entry that a peer has forwarded, so that every version of etcd and troupe will decode it in
+// the same way. r is scratch space. There are three cases:
+//   - An entry that only etcd 3.5 and 3.6 can decode is rejected, because it would stop etcd 3.7 and troupe 0.4.
+//   - An entry that has a field with the wrong wire type is encoded again without that field, which has no effect
+//     anyway. etcd 3.7 and troupe 0.4 forward such a field from a client, and etcd 3.5 would skip the entry or panic.
+//   - Every other entry keeps its exact bytes, because a troupe member recognizes its own proposals by them.
 func admitRequest(e *raftpb.Entry, r *etcdserverpb.InternalRaftRequest) error {
 	r.Reset()
 	if readEntry(e.GetData(), r) {

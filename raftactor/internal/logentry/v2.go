@@ -15,8 +15,8 @@ import (
 	"troupe/raftactor/internal/v2request"
 )
 
-// DecodeCommitted decodes the data of a committed normal entry. A v2 request becomes its v3 equivalent, or nil if it
-// has none. The request may refer to data.
+// DecodeCommitted decodes the data of a committed normal entry. For a v2 request it returns the equivalent v3 request,
+// or nil if there is no equivalent. The result may share memory with data.
 func DecodeCommitted(data []byte) (*etcdserverpb.InternalRaftRequest, error) {
 	if old, ok := v2request.Decode(data); ok {
 		return translateV2(old)
@@ -28,8 +28,8 @@ func DecodeCommitted(data []byte) (*etcdserverpb.InternalRaftRequest, error) {
 	return r, gogo.UnmarshalStored(data, r)
 }
 
-// validateV2 checks a request that an etcd 3.5 member forwards. A new v2 key is refused: troupe would not store it, and
-// its next snapshot would erase the key on that member too.
+// validateV2 checks a v2 request that an etcd 3.5 member has forwarded. It rejects a write of a v2 key. troupe would
+// not store the key, and troupe's next snapshot would erase the key on the etcd member too.
 func validateV2(r v2request.Request) error {
 	writes := r.Method == v2request.Put || r.Method == v2request.Post
 	if writes && !strings.HasPrefix(r.Path, "/0/") { // /0 holds the members

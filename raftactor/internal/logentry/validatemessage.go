@@ -20,9 +20,9 @@ import (
 // contextBytesMax bounds the context of a vote, heartbeat or read round. Members send at most 16 bytes.
 const contextBytesMax = 256
 
-// ValidateMessage refuses a peer's message that no member would send. The raft library trusts its input and panics on
-// these. It does not make peers untrusted: a well-formed lie is believed. It may remove unknown fields from a proposal;
-// see admitRequest.
+// ValidateMessage rejects a peer's message that no correct member would send. The raft library trusts its input, and
+// would panic on such a message. This is no defence against a malicious peer, because a well-formed message with false
+// content is accepted. ValidateMessage may remove unknown fields from the entries of a proposal; see admitRequest.
 func ValidateMessage(m *raftpb.Message, self proto.MemberID) error {
 	if err := validateEnvelope(m, self); err != nil {
 		return err
@@ -56,8 +56,9 @@ func ValidateMessage(m *raftpb.Message, self proto.MemberID) error {
 	return nil
 }
 
-// validateEnvelope checks sender, receiver and term. Proposals and read rounds without a term may come back to their
-// sender by way of a deposed leader. A proposal with a term is for the leader of that term alone.
+// validateEnvelope checks a message's sender, receiver and term. The sender may be this member itself only for a
+// MsgReadIndex, or for a MsgProp without a term, because a former leader may relay those back to their sender. A
+// MsgProp with a term is meant only for the leader of that term, and is never relayed.
 func validateEnvelope(m *raftpb.Message, self proto.MemberID) error {
 	relayed := m.GetType() == raftpb.MsgProp && m.GetTerm() == 0 || m.GetType() == raftpb.MsgReadIndex
 	switch from := m.GetFrom(); {
@@ -73,7 +74,8 @@ func validateEnvelope(m *raftpb.Message, self proto.MemberID) error {
 	return nil
 }
 
-// validateAppend checks that the entries continue the log at the place that the message names.
+// validateAppend checks that a MsgApp's entries directly follow the message's Index and LogTerm, and that their terms,
+// types and total size are valid.
 func validateAppend(m *raftpb.Message) error {
 	if bytes := TotalBytes(m.GetEntries()); bytes > wal.RecordBytesMax {
 		return fmt.Errorf("its entries take %d bytes", bytes)
@@ -94,8 +96,8 @@ func validateAppend(m *raftpb.Message) error {
 	return nil
 }
 
-// validateProposals refuses forwarded entries that cannot be decoded or stored: once in the log, one would stop every
-// member at every start.
+// validateProposals rejects forwarded entries that cannot be decoded or stored. Once in the log, such an entry would
+// stop every member at every start.
 func validateProposals(entries []*raftpb.Entry) error {
 	if len(entries) == 0 {
 		return errors.New("it proposes nothing")

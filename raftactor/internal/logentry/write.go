@@ -9,23 +9,27 @@ import (
 	pb "google.golang.org/protobuf/proto"
 )
 
-// The protobuf library copies a value when it decodes a request, when it encodes the entry, and when a follower decodes
-// that. The reader in this file avoids the three copies for puts and simple transactions: keys and values are slices of
-// the entry, so whoever keeps one beyond the request must clone it.
+// The protobuf library copies a key's value three times: when it decodes a client's request, when it encodes the raft
+// entry, and when a follower decodes that entry. The decoder in this file avoids these copies for puts and simple
+// transactions. The decoded keys and values are slices of the entry, so code that keeps one beyond the request must
+// clone it.
 //
-// The reader accepts only the exact bytes that pb.Marshal would produce. Anything else, such as a repeated or unknown
-// field, is left to the library. So it decides nothing about what is valid, and a client cannot put bytes into the log
-// that another version of etcd would decode differently.
+// The decoder accepts only the exact bytes that pb.Marshal would produce. Anything else, such as a field that occurs
+// twice or an unknown field, is left to the protobuf library. So this decoder never decides whether a request is valid,
+// and a client cannot use it to put bytes into the log that some version of etcd would decode differently.
 
 const (
 	requestFieldPut, requestFieldTxn = 4, 6
-	// envelopeBytes is space for the request's tag and length, and for a header with a short user name.
+	// envelopeBytes is the extra capacity for turning a request into an entry. It covers the request's tag and length, and
+	// a header with a short user name.
 	envelopeBytes = 48
-	// listMax keeps a decoded transaction too small to need a reservation in the gateway's memory budget.
+	// listMax limits the comparisons, and the operations of each branch, in a transaction that this decoder accepts. The
+	// decoded transaction is then too small to need a reservation in the gateway's memory budget.
 	listMax = 16
 )
 
-// Write is a client's put or transaction, encoded as an entry without its header. The zero value holds none.
+// Write holds a client's put or transaction, already encoded as a raft entry except for the entry's header. The zero
+// value holds no request.
 type Write struct {
 	request pb.Message
 	data    []byte
@@ -33,8 +37,9 @@ type Write struct {
 	Reserved int
 }
 
-// Read decodes the size bytes that copyTo supplies into an empty request, which must not be changed afterwards. If it
-// returns false, the caller must use pb.Unmarshal.
+// Read decodes a request of size bytes, which copyTo supplies, and keeps those bytes in w. into must be an empty
+// message, and must not be changed afterwards. If Read returns false, the caller must decode the request with
+// pb.Unmarshal instead.
 func (w *Write) Read(into pb.Message, size int, copyTo func([]byte) int) (ok bool) {
 	var data []byte
 	fetch := func(field protowire.Number) fields {
@@ -56,7 +61,8 @@ func (w *Write) Read(into pb.Message, size int, copyTo func([]byte) int) (ok boo
 	return ok
 }
 
-// Size is pb.Size, or a few bytes more for the request that Read has decoded.
+// Size returns the encoded size of request. For the request that Read has decoded, it returns the length of the kept
+// bytes, which is a few bytes more than pb.Size.
 func (w *Write) Size(request pb.Message) int {
 	if w.request != request {
 		return pb.Size(request)
@@ -64,8 +70,8 @@ func (w *Write) Size(request pb.Message) int {
 	return len(w.data)
 }
 
-// Marshal is pb.Marshal for a request with a header. If that holds what Read has decoded, only the header is encoded,
-// and w is empty afterwards. w may be nil.
+// Marshal is like pb.Marshal for a request r that has a header. If r contains the request that Read has decoded,
+// Marshal reuses the kept bytes and encodes only the header, and w is empty afterwards. w may be nil.
 func (w *Write) Marshal(r *etcdserverpb.InternalRaftRequest) ([]byte, error) {
 	if w == nil || w.request != r.Put && w.request != r.Txn {
 		return pb.Marshal(r)
@@ -116,7 +122,8 @@ func readList[T pb.Message](f *fields, field protowire.Number, list *[]T, read f
 	return true
 }
 
-// readCompare takes comparisons of one key's version or revisions.
+// readCompare decodes a comparison of a single key's version, create revision or mod revision. It returns false for any
+// other comparison.
 func readCompare(f fields) (*etcdserverpb.Compare, bool) {
 	result, target := f.number(1), f.number(2)
 	all := new(struct { // one allocation
@@ -145,7 +152,7 @@ func readCompare(f fields) (*etcdserverpb.Compare, bool) {
 	return c, f != nil && len(f) == 0 && result <= uint64(etcdserverpb.Compare_NOT_EQUAL)
 }
 
-// readOp takes a put, or the get of one key. Each is one allocation.
+// readOp decodes a put, or a read of a single key, with one allocation. It returns false for any other operation.
 func readOp(f fields) (*etcdserverpb.RequestOp, bool) {
 	if get := f.bytes(1); get != nil {
 		all := new(struct {
@@ -166,11 +173,13 @@ func readOp(f fields) (*etcdserverpb.RequestOp, bool) {
 	return &all.op, len(f) == 0 && readPut(put, &all.request)
 }
 
-// fields is the unread part of a message. A field that is not next, is empty, or is not in its shortest encoding reads
-// as zero and stays unread. So a message was as pb.Marshal encodes it if nothing is left at the end.
+// fields is the unread part of an encoded message. Its methods read the field with a given number. If that field is not
+// next, has its zero value, or is not in its shortest encoding, they return zero and consume nothing. So if no bytes
+// are left after all fields were read in order, the message was encoded exactly as pb.Marshal would encode it.
 type fields []byte
 
-// peek returns the varint behind the given tag, and what follows it. That is nil if the field is not next.
+// peek returns the varint that follows the given tag, and the bytes after that varint. It returns nil bytes if the next
+// field has another tag, or is not in its shortest encoding.
 func (f fields) peek(field protowire.Number, kind protowire.Type) (uint64, fields) {
 	tag, n := protowire.ConsumeVarint(f)
 	if tag != protowire.EncodeTag(field, kind) || n != protowire.SizeVarint(tag) {
