@@ -11,22 +11,25 @@ import (
 // retiredKeysMax bounds proto.KeyAgreement.Retired. The oldest keys are forgotten first.
 const retiredKeysMax = 256
 
-// agreeOnKeys returns the backup keys that are in force for a store in m. current was in force before, and may be nil.
+// agreeOnKeys returns the backup encryption keys that are in force for an object store under the membership m. current
+// is the previous agreement, and may be nil.
 //
-// A member cannot tell whether its own keys are outdated or new, so the members with that store vote:
-//   - Keys take effect when more than half of those members have exactly these keys.
-//   - Having no key never wins.
-//   - A key that was given up may have leaked, so it returns only if all those members have it.
+// A member cannot tell whether its own keys are outdated or new. So the members that back up to the store vote with the
+// keys that they have published:
+//   - A set of keys takes effect when more than half of those members have exactly that set.
+//   - The empty set never takes effect.
+//   - A key that was retired may have leaked, so it takes effect again only if all of those members have it.
 //
-// While any member's settings are unknown, proto.Membership.KeyAgreement hides the result, so current is nil.
+// While any member's settings are unknown, proto.Membership.KeyAgreement returns nil, so current is nil.
 func agreeOnKeys(m *proto.Membership, store string, current *proto.KeyAgreement) *proto.KeyAgreement {
 	ids := m.MembersWithStore(store)
 	electorate := len(ids)
 	if current == nil {
-		// Members that have yet to start count too. Otherwise the first member to start after a restore would be a
-		// majority of one, and could impose an outdated key on the second.
+		// Members that have not started yet count as voters too. Otherwise, after a restore, m1 could start first, be a
+		// majority of one, and impose an outdated key on m2.
 		electorate += len(m.Members) - len(m.Settings)
-		// Members without keys do not count yet. They could prevent any agreement, and each member would keep its own keys.
+		// Until the first agreement, members without keys do not count as voters. They could prevent any majority, and each
+		// member would then keep using its own keys.
 		for _, id := range ids {
 			if len(m.Settings[id].Backup.Keys) == 0 {
 				electorate--
@@ -56,7 +59,8 @@ func includesRetired(a *proto.KeyAgreement, keys []string) bool {
 	return a != nil && slices.ContainsFunc(keys, func(key string) bool { return slices.Contains(a.Retired, hashKey(key)) })
 }
 
-// replaceKeys retires the keys of current that are not among the new ones. current may be nil.
+// replaceKeys returns an agreement on keys, in which the keys of current that are not in keys are retired. current may
+// be nil.
 func replaceKeys(current *proto.KeyAgreement, keys []string) *proto.KeyAgreement {
 	if current == nil {
 		return &proto.KeyAgreement{Keys: keys}
@@ -74,5 +78,5 @@ func replaceKeys(current *proto.KeyAgreement, keys []string) *proto.KeyAgreement
 	return &proto.KeyAgreement{Keys: keys, Retired: retired[max(0, len(retired)-retiredKeysMax):]}
 }
 
-// hashKey shortens a public key, which has 2 KB if it is post-quantum.
+// hashKey returns a short hash of a public key. A post-quantum key itself has 2 KB.
 func hashKey(key string) string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(key))) }

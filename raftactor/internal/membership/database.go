@@ -6,14 +6,14 @@ import (
 	"troupe/proto"
 )
 
-// DatabaseState is the place in the log that a copy of the database stands for.
+// DatabaseState is the index, term and membership of the last entry that a copy of the database includes.
 type DatabaseState struct {
 	Index      proto.Index
 	Term       proto.Term
 	Membership *proto.Membership
 }
 
-// SnapshotOf returns the snapshot that stands for a database in .snap files and between members.
+// SnapshotOf returns the raft snapshot that represents a database, both in .snap files and in a MsgSnap.
 func SnapshotOf(d DatabaseState) *raftpb.Snapshot {
 	index, term := uint64(d.Index), uint64(d.Term)
 	return &raftpb.Snapshot{

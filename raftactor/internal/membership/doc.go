@@ -1,3 +1,4 @@
-// Package membership holds the pure functions of a cluster's membership: IDs, the first entries, the checks and effects
-// of each change, and etcd's encodings. They must give the same result on every member, etcd included.
+// Package membership has the pure functions for a cluster's membership. They compute member and cluster IDs and the
+// bootstrap entries, validate and apply membership changes, and implement etcd's encodings. They must give the same
+// result on every member, including members that run etcd.
 package membership

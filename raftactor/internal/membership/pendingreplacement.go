@@ -11,24 +11,27 @@ import (
 	"troupe/proto"
 )
 
-// A vacancy is the seat of a dead voter that was removed for a standby to take. It is recorded in the database, so that
-// a leader that has restarted from a snapshot, or received one, fills it and does not remove a second voter.
+// A replacement is pending from the time when the leader removes a dead voter until a standby learner is promoted in
+// its place. That state is recorded in the database, as Membership.Vacancy. Without the record, a leader that has
+// restarted from a snapshot, or has received one, could remove a second voter instead of promoting the standby.
 //
-// The record is a digest of the membership that the removal left, and counts only while that is in force: etcd and
-// 010aeb0 pass the record on in their snapshots, but do not delete it.
+// The record is a digest of the membership just after the removal, and is valid only while the membership still matches
+// the digest. A plain flag would not do, because etcd and troupe 0.2.0 pass the record on in their snapshots, but never
+// delete it.
 
-// PendingReplacementContext marks the removal that opens a vacancy. etcd does not read the context of a removal.
+// PendingReplacementContext is the Context of a ConfChange that removes a dead voter so that a standby can replace it.
+// etcd ignores the Context of a removal.
 const PendingReplacementContext = `{"replaceWithStandby":true}`
 
 var pendingReplacementKey = []byte("troupeVacancy")
 
-// HasPendingReplacement reports whether the last membership change opened a vacancy.
+// HasPendingReplacement reports whether the last membership change removed a voter that a standby is to replace.
 func HasPendingReplacement(m *proto.Membership) bool {
 	return m.Vacancy != "" && m.Vacancy == pendingReplacementIn(m)
 }
 
-// pendingReplacementIn digests what conf changes can alter. The result is stored, so the input's format must stay as it
-// is.
+// pendingReplacementIn returns a digest of the parts of m that a ConfChange can alter. The digest is stored in the
+// database, so the format of the hashed text must not change.
 func pendingReplacementIn(m *proto.Membership) string {
 	text := fmt.Appendf(nil, "%d removed", len(m.Removed))
 	for _, member := range m.Members {
@@ -41,8 +44,9 @@ func opensPendingReplacement(cc *raftpb.ConfChange) bool {
 	return cc.GetType() == raftpb.ConfChangeRemoveNode && string(cc.GetContext()) == PendingReplacementContext
 }
 
-// updatePendingReplacement updates next, the membership after cc, and returns the writes. Any other change ends a
-// vacancy: it either fills it, or shows that an operator has taken over.
+// updatePendingReplacement updates the record of a pending replacement in next, which is the membership after cc, and
+// returns the database writes. A removal with PendingReplacementContext sets the record. Every other change clears it,
+// because that change either is the replacement or shows that an operator has taken over.
 func updatePendingReplacement(next *proto.Membership, cc *raftpb.ConfChange) []proto.BucketWrite {
 	switch {
 	case opensPendingReplacement(cc):
@@ -55,8 +59,8 @@ func updatePendingReplacement(next *proto.Membership, cc *raftpb.ConfChange) []p
 	return nil
 }
 
-// RecoverPendingReplacement returns m, the membership at the applied index, with a vacancy that only the WAL's entries
-// show. That is so if etcd or 010aeb0 applied the removal.
+// RecoverPendingReplacement returns m, the membership at the applied index, with the record of a pending replacement
+// added if the WAL's entries show one. The database lacks that record if etcd or troupe 0.2.0 applied the removal.
 func RecoverPendingReplacement(m *proto.Membership, entries []*raftpb.Entry, applied proto.Index) *proto.Membership {
 	for _, e := range slices.Backward(entries) {
 		if e.GetType() != raftpb.EntryConfChange || proto.Index(e.GetIndex()) > applied {

@@ -21,8 +21,8 @@ func setSettings(next *proto.Membership, id proto.MemberID, settings *proto.Memb
 	}
 }
 
-// applyPublication updates next, and returns the writes to the cluster bucket. p is nil for a member that does not
-// publish, whose earlier settings no longer count.
+// applyPublication applies the publication p of member id to next, and returns the writes to the cluster bucket. p is
+// nil if the member runs a program that publishes no settings. The member's earlier settings are then dropped.
 func applyPublication(next *proto.Membership, id proto.MemberID, p *proto.Publication,
 	index proto.Index) []proto.BucketWrite {
 	if p == nil {
@@ -31,7 +31,8 @@ func applyPublication(next *proto.Membership, id proto.MemberID, p *proto.Public
 	}
 	settings := p.Settings
 	settings.Index, settings.Agreement = index, nil
-	// An index that lies ahead comes from files of another history. No later publication could ever answer it.
+	// An AskedAt beyond this entry's index comes from the files of another timeline. It is lowered, because the other
+	// members' next publications would still be below that index, and so would not count as responses.
 	if p.Ask || settings.AskedAt > index {
 		settings.AskedAt = index
 	}
@@ -62,8 +63,9 @@ func changeRevocations(next *proto.Membership, change proto.RevocationChange,
 	return writes
 }
 
-// settleSettings ends a change of the member with the given ID. It updates the key agreements in next, and returns the
-// writes for the other members whose stored settings differ from those in previous.
+// settleSettings is the last step in applying a change of the member changed. It recomputes the agreements on backup
+// keys in next. It returns the database writes for the other members whose settings now differ from their settings in
+// previous.
 func settleSettings(previous, next *proto.Membership, changed proto.MemberID) (writes []proto.BucketWrite) {
 	if !next.SharesSettings() {
 		next.Settings = nil

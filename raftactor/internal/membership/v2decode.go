@@ -52,8 +52,9 @@ func DecodeV2Store(data []byte) (m *proto.Membership, keys []V2File, err error) 
 	return m, keys, nil
 }
 
-// FollowsTakeover reports whether troupe wrote the data of a .snap file, after the member had first served. etcd's
-// history of events is never empty, because it holds the creation of the members.
+// FollowsTakeover reports whether the data of a .snap file was written by troupe, after the member id had first served.
+// It recognizes troupe's files by the empty event history of their v2 store. In etcd's files that history is never
+// empty, because it includes the creation of the members.
 func FollowsTakeover(data []byte, id proto.MemberID) bool {
 	var store struct {
 		Root       *v2Node
@@ -69,7 +70,7 @@ func FollowsTakeover(data []byte, id proto.MemberID) bool {
 	return events.Capacity > 0 && events.Size == 0 && member.children()["attributes"] != nil
 }
 
-// children is nil for a file and for a missing node.
+// children returns the nodes in a directory. It returns nil if n is a file or nil.
 func (n *v2Node) children() map[string]*v2Node {
 	if n == nil {
 		return nil
