@@ -9,50 +9,53 @@ import (
 // Kind is the meaning of a Note.
 type Kind uint8
 
-// The kinds. A member ignores those that it does not know.
+// The kinds of Note. A member ignores a note of an unknown kind.
 const (
 	// None is the kind of a message without a note.
 	None Kind = iota
-	// Plain is a leader's note or a follower's report outside a link check.
+	// Plain is a leader's note, or a follower's report, while no link check is running.
 	Plain
-	// LinkCheck is a leader's request for Links, or a follower's report with them.
+	// LinkCheck is a leader's request that the followers report their Links, or a follower's report that includes them.
 	LinkCheck
-	// Ping asks another follower for a Pong. Both travel as heartbeat responses, which raft ignores on a follower.
+	// Ping is a follower's request for a Pong from another follower. Both are sent as heartbeat responses, which raft
+	// ignores on a follower.
 	Ping
-	// Pong proves that messages flow both ways.
+	// Pong is the response to a Ping. It proves that messages flow in both directions between the two followers.
 	Pong
 	// LogOnly is the report of a follower that has lost its state machine.
 	LogOnly
 )
 
-// Note is what members tell each other in heartbeats and their responses. It uses the fields RejectHint, Vote and
-// LogTerm, which raft, and so etcd and older versions of troupe, neither sets nor reads in these messages.
+// Note is the placement information that members add to raft's heartbeats and heartbeat responses. It is encoded in the
+// message fields RejectHint, Vote and LogTerm. The raft library neither sets nor reads those fields in these messages,
+// so etcd and older versions of troupe ignore a Note.
 type Note struct {
 	Kind Kind
-	// PauseSeconds is for how long the sender knows that leadership must not be moved.
+	// PauseSeconds is the remaining time of the sender's Pause, during which leadership must not be moved.
 	PauseSeconds uint8
 
-	// The rest is a follower's report.
+	// The remaining fields are a follower's report to the leader.
 
 	Priority uint16
-	// Ready says that it serves its clients and keeps up with the log.
+	// Ready is set if the follower serves its clients and keeps up with the log.
 	Ready bool
 	Links
-	// Load is also part of a Pong.
+	// Load is the sender's client load. A Pong includes it too.
 	Load Load
 }
 
 // Links are the voters that a follower reaches.
 type Links struct {
-	// Voters is the Fingerprint of the list to which the sets refer.
+	// Voters is the Fingerprint of the list of voters that the positions in the sets refer to.
 	Voters uint32
-	// Responsive are the voters that answer its pings, and Connected those to which its transport is connected.
+	// Responsive are the voters that respond to the follower's pings. Connected are the voters to which the follower's
+	// transport has a connection.
 	Responsive, Connected Set
-	// Unused are those of Responsive that have said that they have no clients.
+	// Unused are the voters in Responsive that have reported that they have no clients.
 	Unused Set
 }
 
-// Set holds positions in the sorted list of voters. It ignores those from 32 on.
+// Set is a bit set of positions in the sorted list of voters. Positions of 32 and above are ignored.
 type Set uint32
 
 // With returns the set with a position added.
@@ -61,7 +64,8 @@ func (s Set) With(position int) Set { return s | 1<<position }
 // Has reports whether a position is in the set.
 func (s Set) Has(position int) bool { return s&(1<<position) != 0 }
 
-// Fingerprint tells lists of voters apart, because members apply a membership change at different times.
+// Fingerprint returns a hash of a list of voters. Members apply a membership change at different times, so the receiver
+// of a Set must check that the sender has the same list.
 func Fingerprint(voters []proto.MemberID) (sum uint32) {
 	for _, id := range voters {
 		sum = 31*sum + uint32(id^id>>32)
@@ -69,7 +73,7 @@ func Fingerprint(voters []proto.MemberID) (sum uint32) {
 	return sum
 }
 
-// The layout of RejectHint. Vote holds Responsive and Connected.
+// The bit layout of a Note in the message's RejectHint field. The Vote field holds Responsive and Connected.
 const (
 	kindMask      = 1<<7 - 1
 	readyBit      = 1 << 7
@@ -78,7 +82,7 @@ const (
 	highShift     = 32
 )
 
-// The layout of LogTerm. Its high half is Unused.
+// The bit layout of a Note's Load in the low half of the message's LogTerm field. The high half holds Links.Unused.
 const (
 	// CallsMax is the highest Load.Calls that a note holds.
 	CallsMax = 1<<30 - 1

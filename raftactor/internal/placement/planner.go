@@ -1,15 +1,18 @@
-// Package placement decides when a leader hands over to a better voter: one that reaches more voters, or the same ones
-// and has a higher priority. It has no clock and does no I/O.
+// Package placement decides when a leader transfers leadership to a better voter. A voter is better if it reaches more
+// voters than the leader, or if it reaches the same voters and has a higher priority. The package has no clock and does
+// no I/O.
 //
-// A voter must be healthy (see judge), and stay better for reachElections or priorityElections. Reach is a net count: a
-// voter that gains m4 and m5 and loses m3 is better, whatever its priority. A transfer for priority may lose nobody.
-// Among several better voters, outranks chooses. No transfer is due during the Pause that follows the last one.
+// A candidate must be healthy (see Planner.assess), and must stay better for reachElections or priorityElections. Reach
+// is a net count: a voter that reaches m4 and m5, which the leader does not, but misses m3, is better whatever its
+// priority. A transfer for priority must not lose the connection to any voter. If several voters are better,
+// candidate.outranks chooses between them. No transfer is due during the Pause after the previous transfer.
 //
-// Every transfer raises the number of voters that the leader reaches, or keeps it and raises the leader's priority. So
-// leadership cannot go round in a circle while the network stays the same. A member that sends no notes, such as etcd,
-// is never chosen and never counts as gained, but does count as lost.
+// Every transfer either raises the number of voters that the leader reaches, or keeps that number and raises the
+// leader's priority. So leadership cannot move in a circle while the network stays the same. A member that sends no
+// Note, such as etcd, is never chosen as the leader. It never counts as a voter that a candidate gains, but does count
+// as one that a candidate loses.
 //
-// A transfer for reach is withheld while it would slow most calls down and help no client; see clientload.go.
+// A transfer for reach is deferred while it would slow down most calls and help no client; see clientload.go.
 package placement
 
 import (
@@ -18,80 +21,83 @@ import (
 	"troupe/proto"
 )
 
-// For how many election timeouts without a break a voter must be the better choice. reachElections outlasts the time by
-// which the leader and a follower can differ in noticing that a member has died or returned.
+// The number of election timeouts for which a voter must continuously be the better choice, because of its reach or
+// because of its priority. The leader and a follower notice at different times that a member has died or returned, and
+// reachElections is longer than that difference.
 const (
 	reachElections    = 3
 	priorityElections = 10
 )
 
-// View is what the leader knows at a tick.
+// View is the leader's information about the voters at one tick.
 type View struct {
 	Term     proto.Term
 	Self     proto.MemberID
 	Priority uint16
-	// Voters is the sorted list of all voters, and Followers has an element for each but Self.
+	// Voters is the sorted list of all voters. Followers has an element for each voter except Self.
 	Voters    []proto.MemberID
 	Followers []Follower
-	// Tried is the last voter that was asked to take over, or else Self.
+	// Tried is the target of the last attempted leadership transfer, or Self if there was none.
 	Tried proto.MemberID
-	// PauseSeconds is what is left of the Pause.
+	// PauseSeconds is the remaining time of the Pause.
 	PauseSeconds int
-	// Busy says that the leader has not applied an entry of its term, or that a membership change is under way.
+	// Busy is set if the leader has not yet applied an entry of its term, or if a membership change is in progress.
 	Busy bool
-	// Calls is the number of recent calls by the leader's own clients. Forwarded counts the proposals, in the same time,
-	// of the members that report no Load.
+	// Calls is the number of recent calls by the leader's own clients. Forwarded is the number of proposals that were
+	// forwarded in the same period by members that report no Load.
 	Calls, Forwarded uint64
 }
 
 // Follower is a voter as the leader sees it.
 type Follower struct {
 	ID proto.MemberID
-	// Heard says that it has answered within an election timeout, over whichever connection.
+	// Heard is set if the follower has responded within the last election timeout, over any connection.
 	Heard bool
-	// Connected says that the leader's transport is connected to it.
+	// Connected is set if the leader's transport has a connection to the follower.
 	Connected bool
-	// Sound says that it has a state machine and a disk that is neither full nor slow.
+	// Sound is set if the follower has a working state machine, and its disk is neither full nor slow.
 	Sound bool
-	// Match is its last entry. CaughtUp says that it has what was committed an election timeout ago.
+	// Match is the index of the follower's last entry. CaughtUp is set if the follower has the entries that were committed
+	// an election timeout ago.
 	Match    uint64
 	CaughtUp bool
-	// Report is the note of its last heartbeat response.
+	// Report is the Note in the follower's last heartbeat response.
 	Report Note
 }
 
-// HasMachine is false for a voter that has said that it has lost its state machine.
+// HasMachine returns false if the follower has reported that it has lost its state machine.
 func (f Follower) HasMachine() bool { return f.Report.Kind != LogOnly }
 
 // Plan is the outcome of a tick.
 type Plan struct {
 	proto.Placement
-	// LinkCheck says that the followers should find out whom they reach.
+	// LinkCheck is set if the followers should check which voters they can reach.
 	LinkCheck bool
 }
 
 // Due reports whether leadership should be handed to Preferred now.
 func (p Plan) Due() bool { return p.Preferred != 0 && p.Blocker == "" }
 
-// Planner follows the views of one leader.
+// Planner tracks a leader's View from tick to tick, and decides when a leadership transfer is due.
 type Planner struct {
 	electionTicks int
-	// term and voters are those for which the candidates were observed, during age ticks.
+	// The candidates have been observed for age ticks, in this term and with the voters that have this Fingerprint.
 	term       proto.Term
 	voters     uint32
 	age        int
 	candidates map[proto.MemberID]candidate
 }
 
-// candidate is the judgement of one follower.
+// candidate is the assessment of one follower as a possible leader.
 type candidate struct {
 	Follower
-	// gain is how many more voters it reaches than the leader.
+	// gain is how many more voters the follower reaches than the leader does.
 	gain    int
 	blocker proto.PlacementBlocker
-	// withheld says that its gain helps no client, and is not worth a transfer now.
+	// withheld is set if a transfer for the follower's gain is deferred, because it would help no client.
 	withheld bool
-	// betterFor counts the ticks for which it has been better than the leader, and gainingFor those with a gain.
+	// betterFor is the number of consecutive ticks for which the follower has been a better choice than the leader.
+	// gainingFor is the number of consecutive ticks for which it has had a gain.
 	betterFor, gainingFor int
 }
 
@@ -100,9 +106,10 @@ func New(electionTicks int) *Planner {
 	return &Planner{electionTicks: electionTicks, candidates: map[proto.MemberID]candidate{}}
 }
 
-// Tick takes the view after some ticks.
+// Tick advances the planner by some ticks, and returns the plan for the current view.
 func (p *Planner) Tick(ticks int, v *View) Plan {
-	ticks = min(ticks, max(1, p.electionTicks/2)) // a late leader has observed nothing meanwhile
+	// If many ticks arrive at once, the leader was not running and has observed nothing, so do not count them all.
+	ticks = min(ticks, max(1, p.electionTicks/2))
 	if voters := Fingerprint(v.Voters); v.Term != p.term || voters != p.voters {
 		p.term, p.voters, p.age = v.Term, voters, 0
 		clear(p.candidates)
@@ -126,7 +133,7 @@ func (p *Planner) Tick(ticks int, v *View) Plan {
 		}
 		linkCheck = linkCheck || !f.Heard || f.Report.Priority != v.Priority
 	}
-	// A new leader has heard nobody yet.
+	// Request no link check in the first election timeout, because a new leader has not had responses from anyone yet.
 	return Plan{Placement: p.conclude(v, best), LinkCheck: linkCheck && p.age > p.electionTicks}
 }
 
@@ -155,13 +162,15 @@ func (p *Planner) assess(v *View, f *Follower) candidate {
 	return c
 }
 
-// compareLinks counts the voters that only follower f reaches, and those that only the leader reaches.
+// compareLinks counts the voters that only follower f reaches (gained), and those that only the leader reaches (lost).
 //
-// A connection stays open for seconds after its peer has died, so only a pong proves that f reaches a voter. Otherwise
-// the death of m3 would look like a cut link: the leader m1 no longer hears m3, while m2 is still connected to it.
+// A connection stays open for seconds after its peer has died, so only a Pong proves that f reaches a voter. Otherwise
+// the death of m3 would look like a cut link: the leader m1 gets no responses from m3, while m2 still has a connection
+// to m3.
 //
-// An etcd member sends no pongs, so by that rule every candidate would lose it. If the leader hears a voter that sends
-// no notes, that voter is alive, and f's connection to it is proof enough.
+// An etcd member sends no Pong, so by that rule it would count as lost for every candidate. There is therefore an
+// exception for a voter that sends no Note. If that voter responds to the leader, it is alive, and f's connection to it
+// is proof enough.
 func compareLinks(v *View, f *Follower) (gained, lost int) {
 	for i := range v.Followers {
 		other := &v.Followers[i]
@@ -180,18 +189,21 @@ func compareLinks(v *View, f *Follower) (gained, lost int) {
 	return gained, lost
 }
 
-// dialsOnlyTheLeader reports whether a follower can connect to the leader and not to the candidate. Raft would work
-// over the candidate's connections, but the follower could not forward lease renewals.
+// dialsOnlyTheLeader reports whether follower can open a connection to the current leader but not to candidate. If
+// candidate became the leader, raft would work over the connections that candidate opens, but follower could not
+// forward lease renewals.
 func dialsOnlyTheLeader(v *View, follower, candidate *Follower) bool {
 	r := &follower.Report
 	return r.Kind == LinkCheck && r.Voters == Fingerprint(v.Voters) && r.Connected.Has(slices.Index(v.Voters, v.Self)) &&
 		!r.Connected.Has(slices.Index(v.Voters, candidate.ID))
 }
 
-// conclude says why the best candidate should lead, and what still prevents that.
+// conclude returns the Placement for the best candidate: the reason why it should lead, and what still blocks the
+// transfer.
 //
-// Members notice a change at different times. When m3 returns, m2 may hear it before the leader m1 does, and seems to
-// reach more for a moment. So a candidate must stay better without a break, for reachElections or priorityElections.
+// Members notice a change at different times. When m3 returns, m2 may get a response from m3 before the leader m1 does,
+// and so briefly seems to reach more voters. Therefore a candidate must stay better without interruption, for
+// reachElections or priorityElections.
 func (p *Planner) conclude(v *View, best candidate) proto.Placement {
 	if best.ID == 0 {
 		return proto.Placement{}

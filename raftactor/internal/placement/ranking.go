@@ -6,10 +6,11 @@ import (
 	"troupe/proto"
 )
 
-// outranks is the one ranking of voters, whatever the reason for a hand-over. The first difference decides.
+// outranks reports whether c would be a better leader than other. Every leadership transfer uses this ranking, whatever
+// its reason. The first criterion that differs decides.
 func (c candidate) outranks(other candidate, v *View) bool {
 	return cmp.Or(
-		prefer(c.blocker == "", other.blocker == ""), // a healthy voter passes the next four too
+		prefer(c.blocker == "", other.blocker == ""), // a voter without a blocker also meets the next four criteria
 		prefer(c.HasMachine(), other.HasMachine()),
 		prefer(c.Sound, other.Sound),
 		prefer(c.CaughtUp, other.CaughtUp),
@@ -19,7 +20,8 @@ func (c candidate) outranks(other candidate, v *View) bool {
 		cmp.Compare(c.Report.Priority, other.Report.Priority),
 		cmp.Compare(c.betterFor, other.betterFor),
 		cmp.Compare(c.Match, other.Match),
-		// Equals take turns in the order of their IDs. The distance wraps around, and is greatest for the same voter.
+		// Equal candidates take turns in the order of their IDs, starting after v.Tried. The subtraction wraps around, so
+		// v.Tried itself comes last.
 		cmp.Compare(other.ID-v.Tried-1, c.ID-v.Tried-1),
 	) > 0
 }
@@ -34,14 +36,16 @@ func prefer(a, b bool) int {
 	return -1
 }
 
-// Successor returns the best voter that is reachable and accepted, or 0. It need not be better than the leader.
+// Successor returns the best voter to take over from a leader that must step down, or 0 if there is none. It considers
+// the reachable followers for which accepts returns true. The result need not be better than the current leader.
 func (p *Planner) Successor(v *View, accepts func(Follower) bool) proto.MemberID {
 	var best candidate
 	for i := range v.Followers {
 		c := p.assess(v, &v.Followers[i])
-		c.withheld = false // this leader goes anyway
+		c.withheld = false // the leader steps down in any case, so nothing is deferred
 		if c.blocker != "" {
-			c.Report.Priority = 0 // it must not outweigh a longer log, or keep equals from taking turns
+			// An unhealthy voter's priority must not outweigh a longer log, or keep equal voters from taking turns.
+			c.Report.Priority = 0
 		}
 		if c.blocker != proto.BlockerUnreachable && accepts(c.Follower) && (best.ID == 0 || c.outranks(best, v)) {
 			best = c
