@@ -1,8 +1,9 @@
-// Package promotion decides when a leader promotes a learner or replaces a dead voter. It has no clock and does no I/O:
-// the raft actor passes in what it sees at each tick and carries out the result.
+// Package promotion decides when a leader promotes a learner, or replaces a dead voter with a standby learner. It has
+// no clock and does no I/O. The raft actor passes in a View at each tick, and carries out the resulting Decision.
 //
-// A replacement removes the dead voter first. Neither step then needs more votes than the surviving voters have, so the
-// standby may fail at any point. Promoting first would make the quorum of a three-member cluster depend on it.
+// A replacement first removes the dead voter, and then promotes the standby. Neither step then needs more votes than
+// the surviving voters have, so the standby may fail at any point. For example, m3 of the voters m1, m2 and m3 is dead.
+// If the standby m4 were promoted first, the quorum would be three of four, and would depend on m4.
 package promotion
 
 import (
@@ -13,11 +14,12 @@ import (
 
 // Periods, in election timeouts.
 const (
-	// policyLifetime is how long a learner's answer counts, from the moment it was asked.
+	// policyLifetime is how long a learner's reported policy stays valid, counted from when the learner was asked.
 	policyLifetime = 3
-	// silenceMin is the shortest silence after which a voter is removed, whatever the standby asks for.
+	// silenceMin is the minimum time for which a voter must be unresponsive before it is removed, even if the standby's
+	// policy has a shorter Delay.
 	silenceMin = 2
-	// retryPause separates a failed change from the next one.
+	// retryPause is the wait between a failed membership change and the next attempt.
 	retryPause = 2
 )
 
@@ -25,13 +27,13 @@ const (
 type Peer struct {
 	ID      proto.MemberID
 	Learner bool
-	// Started says that the member has published its name.
+	// Started is set if the member has published its name.
 	Started bool
-	// Heard says that it has answered within the last election timeout.
+	// Heard is set if the member has responded within the last election timeout.
 	Heard bool
-	// Connected is the age of its connection in ticks; 0 without one.
+	// Connected is the age in ticks of the leader's connection to the member, or 0 if there is no connection.
 	Connected int
-	// Match is the last log index that it has acknowledged.
+	// Match is the last log index that the member has acknowledged.
 	Match uint64
 }
 
@@ -39,14 +41,15 @@ func (p *Peer) live() bool { return p.Heard && p.Connected > 0 }
 
 // View is what the leader sees at one tick.
 type View struct {
-	// Term is the term in which this member leads; 0 if it does not, or is unfit to judge its peers.
+	// Term is the term in which this member leads. It is 0 if the member does not lead, or cannot assess its peers
+	// reliably, for example because its own disk is stalled.
 	Term   proto.Term
 	Commit uint64
 	// Peers are all other members, ordered by ID.
 	Peers []Peer
-	// PendingReplacement says that the last membership change was a RemoveDead, under any leader.
+	// PendingReplacement is set if the last membership change was a RemoveDead, by this leader or by an earlier one.
 	PendingReplacement bool
-	// Busy says that no membership change can be proposed now.
+	// Busy is set if no membership change can be proposed now.
 	Busy bool
 }
 
@@ -76,21 +79,21 @@ const (
 	PromoteStandby  Action = "promote-standby"
 )
 
-// Decision is a membership change to propose now. The zero value is none.
+// Decision is a membership change to propose now. The zero value means no change.
 type Decision struct {
 	Action Action
 	Member proto.MemberID
-	// Observed is how long the learner has kept up, or the voter has been silent.
+	// Observed is how long the learner has kept up with the leader, or how long the voter has been unresponsive.
 	Observed time.Duration
 }
 
-// Question asks a learner for its policy. Each must be passed to Planner.RecordPolicy exactly once.
+// Question is a request to fetch a learner's policy. Each Question must be passed to Planner.RecordPolicy exactly once.
 type Question struct {
 	Member proto.MemberID
 	asked  int
 }
 
-// candidate is a learner that has kept up without a break.
+// candidate is a learner that has kept up with the leader without interruption from the tick since onwards.
 type candidate struct {
 	since, nextQuestion int
 	policy              proto.LearnerPolicy
@@ -104,7 +107,8 @@ type Planner struct {
 
 	now, retryAt int
 	term         proto.Term
-	// target is the index that a learner must have: the commit index of one to two election timeouts ago.
+	// target is the index that a learner must have to count as keeping up. It is the commit index of one to two election
+	// timeouts ago.
 	target, nextTarget uint64
 	nextTargetAt       int
 	candidates         map[proto.MemberID]*candidate
@@ -117,14 +121,18 @@ func New(tick time.Duration, electionTicks int) *Planner {
 	return &Planner{tick: tick, election: electionTicks, asking: map[proto.MemberID]bool{}}
 }
 
-// Reset discards all observations. Call it when the process was paused: it has not seen what happened meanwhile.
+// Reset discards all observations. Call it after the process was paused, because the planner has not observed the peers
+// during the pause.
 func (p *Planner) Reset() { p.term, p.candidates, p.silentSince = 0, nil, nil }
 
-// Failed delays the next decision after one that could not be carried out.
+// Failed reports that the last decision could not be carried out. The next decision is delayed by retryPause.
 func (p *Planner) Failed() { p.retryAt = p.now + retryPause*p.election }
 
-// RecordPolicy records a learner's policy, the zero value if it gave none, and reports whether that is news. An answer
-// from before a break is ignored, because the learner may have restarted with another role.
+// RecordPolicy records a learner's response to q. policy is the zero value if the learner reported none. The result is
+// true if this is the learner's first recorded policy, or differs from the previous one.
+//
+// The response is ignored if the learner has disconnected or fallen behind since q was asked, because the learner may
+// have restarted with another role.
 func (p *Planner) RecordPolicy(q Question, policy proto.LearnerPolicy) (changed bool) {
 	delete(p.asking, q.Member)
 	c := p.candidates[q.Member]
@@ -154,7 +162,7 @@ func (p *Planner) Tick(count int, v View) (Decision, []Question) {
 	return p.decide(&v), p.questions(v.Peers)
 }
 
-// observe keeps the observations that still hold and starts new ones.
+// observe updates which learners are keeping up and which voters are unresponsive, and since when.
 func (p *Planner) observe(peers []Peer) {
 	candidates, silentSince := map[proto.MemberID]*candidate{}, map[proto.MemberID]int{}
 	for _, peer := range peers {
@@ -190,7 +198,8 @@ func (p *Planner) decide(v *View) Decision {
 	if v.Busy || p.now < p.retryAt {
 		return Decision{}
 	}
-	// The present voters must be a quorum of the larger cluster. A single voter could never grow by that rule.
+	// Promote only if the live voters alone would be a quorum of the larger cluster. A cluster with a single voter is
+	// exempt, because it could never grow under that rule.
 	all, live := v.voters()
 	mayGrow := all == 1 || live >= quorum(all+1)
 	for _, peer := range v.Peers {
@@ -212,7 +221,8 @@ func (p *Planner) decide(v *View) Decision {
 	return Decision{}
 }
 
-// removal picks the voter that has been silent longest, if that is at least delay.
+// removal returns the decision to remove the voter that has been unresponsive longest, if that time is at least delay.
+// Otherwise it returns the zero Decision.
 func (p *Planner) removal(peers []Peer, delay time.Duration) (d Decision) {
 	delay = max(delay, time.Duration(silenceMin*p.election)*p.tick)
 	for _, peer := range peers {
