@@ -18,8 +18,9 @@ import (
 	"troupe/storeactor"
 )
 
-// members returns the new cluster and this member's identity in it. The IDs are hashes of the URLs as etcd's parser
-// normalizes them.
+// members returns the members of the new cluster, and the member ID and cluster ID of the member being restored. Unless
+// o.Members is set, the IDs are computed by hashing the token and the peer URLs, in the form to which etcd's parser
+// normalizes the URLs.
 func (o *RestoreOptions) members(ctx context.Context) (members []proto.Member, self raftactor.LogMeta, err error) {
 	if len(o.Members) > 0 {
 		return o.Members, o.Self, nil
@@ -53,12 +54,16 @@ func (o *RestoreOptions) members(ctx context.Context) (members []proto.Member, s
 	return members, self, nil
 }
 
-// settleVoters accepts the list from a configuration file only if it has the names and URLs of the database's voters.
-// The list may also have the database's learners. It removes those from InitialCluster, since they would become voters.
+// settleVoters checks a member list that came from a configuration file against the membership in the database. The
+// list must have exactly the names and URLs of the database's voters. It may also contain the database's learners.
+// settleVoters removes those from o.InitialCluster, because a restore would make them voters.
 //
-// Unless it was updated, each member's file has the list of its own first start. So if m1 has grown to three members,
-// its file lists m1 alone, and that of m2 lists two. Restored with those lists, they would form different clusters. A
-// backup from before the growth fits the file of m1, so the refusal on m2 must speak of m1 too.
+// The check is needed because each member's file keeps the list from that member's first start, unless someone updates
+// it. Suppose m1 started alone, and m2 and m3 were added later. The file of m1 then lists only m1, and the file of m2
+// lists m1 and m2. Restored with those lists, m1 and m2 would form different clusters.
+//
+// A backup taken before m2 was added matches the file of m1, so the check passes on m1 and fails on m2. The error on m2
+// therefore tells the operator to repeat the restore on any host where the check has passed.
 func (o *RestoreOptions) settleVoters(db storeactor.DatabaseInfo, listed []proto.Member) error {
 	if !o.ClusterFromFile {
 		return nil
@@ -82,7 +87,8 @@ func (o *RestoreOptions) settleVoters(db storeactor.DatabaseInfo, listed []proto
 	return nil
 }
 
-// hasLearnerAt compares URLs, because a learner that has never started has no name.
+// hasLearnerAt reports whether members contains a learner with exactly these peer URLs. It compares URLs instead of
+// names, because a learner that has never started has no name.
 func hasLearnerAt(members []proto.Member, peerURLs []string) bool {
 	sorted := func(urls []string) []string { return slices.Sorted(slices.Values(urltext.PlainAll(urls))) }
 	return slices.ContainsFunc(members, func(m proto.Member) bool {
@@ -90,7 +96,7 @@ func hasLearnerAt(members []proto.Member, peerURLs []string) bool {
 	})
 }
 
-// votersList spells the voters as a sorted --initial-cluster.
+// votersList formats the voters among members as a sorted value for --initial-cluster.
 func votersList(members []proto.Member) string {
 	var entries []string
 	for _, m := range members {
