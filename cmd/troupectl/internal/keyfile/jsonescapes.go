@@ -7,11 +7,13 @@ import (
 	"strings"
 )
 
-// jsonEscape matches a pair of surrogates or any other escape, so that the second backslash of \\ begins none.
+// jsonEscape matches an escaped UTF-16 surrogate pair, or else a backslash and the next character. It must match every
+// escape, so that the second backslash of \\ is not mistaken for the start of another escape.
 var jsonEscape = regexp.MustCompile(`\\u[dD][89abAB]..\\u[dD][c-fC-F]..|\\.`)
 
-// translateJSON rewrites the two escapes of a file in JSON that the YAML parser lacks. PHP writes a slash as \/, and
-// Python an emoji as two surrogates. Other files stay as they are, since only in JSON every backslash begins an escape.
+// translateJSON rewrites, in place, the two JSON escapes that the YAML parser does not support: \/, which PHP writes
+// for a slash, and surrogate pairs, which Python writes for an emoji. It changes lines only if they are valid JSON,
+// because in other YAML a backslash does not always begin an escape.
 func translateJSON(lines []string) {
 	if !mayBeJSON(lines) || !json.Valid([]byte(strings.Join(lines, ""))) {
 		return
@@ -21,7 +23,8 @@ func translateJSON(lines []string) {
 	}
 }
 
-// mayBeJSON is false if the first character rules out JSON with a string. That saves two copies of a large file.
+// mayBeJSON returns false if the first non-blank character shows that the file is not a JSON object, array or string.
+// This cheap test saves the two copies of a large file that a call of json.Valid would need.
 func mayBeJSON(lines []string) bool {
 	for _, line := range lines {
 		if line = strings.TrimSpace(line); line != "" {

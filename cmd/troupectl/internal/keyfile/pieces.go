@@ -5,17 +5,20 @@ import (
 	"strings"
 )
 
-// pieceLines is how many lines the library gets at a time.
+// pieceLines is the number of lines that parseInPieces normally passes to the YAML library at a time.
 const pieceLines = 2000
 
-// parseInPieces returns what parseLines would return for a long file that begins like an export. It returns false for
-// any other file, and for each that parseLines would refuse. The caller then parses the whole file, so that there is
-// only one source of errors.
+// parseInPieces parses a long file that begins like an export, in pieces of about size lines. If ok is true, the result
+// is the same as from parseLines. ok is false for any other kind of file, and for every file that parseLines would
+// reject. The caller then parses the whole file with parseLines, so that all error messages come from one place.
 //
-// The library builds a tree of the whole document, which takes many times the size of the text. So it gets the header,
-// which ends with the line "keys:", and one piece of the remaining lines. A piece may end within its last value, so the
-// last pair is dropped, and the next piece begins at that pair's line. That way only the library decides where a pair
-// begins. A piece that it refuses may have ended within quotes, and is tried again with twice as many lines.
+// The purpose is to save memory: the YAML library builds a tree of the whole document, which is many times larger than
+// the text. So each call of the library gets only the header, which ends with the line "keys:", and one piece of the
+// remaining lines.
+//
+// A piece may end in the middle of its last value. So its last key-value pair is dropped, and the next piece begins at
+// that pair's line. This way only the library decides where a pair begins. If the library rejects a piece, the piece
+// may have ended inside quotes, so it is tried again with twice as many lines.
 func parseInPieces(lines []string, size int) (file File, ok bool) {
 	start := slices.Index(lines, "keys:\n") + 1
 	if start == 0 || len(lines) <= start+size {
@@ -50,8 +53,9 @@ func parseInPieces(lines []string, size int) (file File, ok bool) {
 	return file, !repeatsName(file.Pairs)
 }
 
-// endOfValue moves the end of a piece past the further lines of a value that Entry has written: those of quotedLines
-// follow a backslash. It only saves retries.
+// endOfValue advances end, the end of a piece, past any lines that follow a trailing backslash. Those lines continue a
+// multi-line value that Entry has written with quotedLines. This is only an optimization: it saves parseInPieces from
+// retrying a piece that ends inside such a value.
 func endOfValue(lines []string, end int) int {
 	for end < len(lines) && strings.HasSuffix(lines[end-1], "\\\n") {
 		end++
@@ -59,7 +63,8 @@ func endOfValue(lines []string, end int) int {
 	return end
 }
 
-// repeatsName sorts the names, because a map of them would take several times the memory.
+// repeatsName reports whether two pairs have the same name. It sorts the names, because a map would take several times
+// as much memory.
 func repeatsName(pairs []Pair) bool {
 	names := make([]string, len(pairs))
 	for i, pair := range pairs {

@@ -20,23 +20,24 @@ const (
 	quoteAdvice    = "; if this is text, put it in single quotes"
 )
 
-// File is the content of a file.
+// File is the parsed content of a key file, such as the output of `troupectl export`.
 type File struct {
 	Prefix string
 	Pairs  []Pair
 
-	// inBraces reports that the keys stand between { and }.
+	// inBraces is true if the keys are written in YAML's flow style, between { and }.
 	inBraces bool
 }
 
-// Pair is a key of a file. Its name is without the prefix.
+// Pair is one key of a file, with its value and its line number. Name is the key without the file's prefix.
 type Pair struct {
 	Name, Value string
 	Line        int
 }
 
-// Parse reads every scalar as text, so that 007 and no stay as they are. It refuses whatever its writer may have meant
-// in another way than YAML does, and names the line.
+// Parse parses a key file. It reads every YAML scalar as text, so 007 does not become a number, nor "no" a boolean. It
+// rejects anything that YAML may interpret differently from what the file's author intended, with an error that
+// includes the line number.
 func Parse(data string) (File, error) {
 	lines, err := splitLines(data)
 	if err != nil {
@@ -58,7 +59,7 @@ func parseLines(lines []string) (File, error) {
 	switch {
 	case err != nil:
 		return File{}, locate(lines, err)
-	case len(documents) == 0: // usually the command before the pipe has failed
+	case len(documents) == 0: // usually the command that pipes its output to troupectl has failed
 		return File{}, errors.New("it is empty")
 	case len(documents) > 1:
 		return File{}, lineError(documents[1].Line, "a second document begins; give each a file of its own")
@@ -67,7 +68,7 @@ func parseLines(lines []string) (File, error) {
 	return r.file(documents[0].Content[0])
 }
 
-// errorAt is a problem with its line.
+// errorAt is an error in one line of the file.
 type errorAt struct {
 	line    int
 	problem string
@@ -94,8 +95,9 @@ func parseYAML(lines []string) (documents []*yaml.Node, _ error) {
 
 var parserPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)
 
-// locate finds the line of a syntax error, as the shortest start of the file that has the same one. The parser gives
-// some errors no line, and others that of "keys:", however far down they are.
+// locate turns failure, a YAML syntax error, into an error with the correct line number and advice. To find the line,
+// it searches for the smallest number of leading lines that produce the same error. The parser's own line number is not
+// usable: some errors have none, and others have the line of "keys:", however far below it the mistake is.
 func locate(lines []string, failure error) error {
 	line := sort.Search(len(lines), func(count int) bool {
 		_, err := parseYAML(lines[:count])
@@ -112,10 +114,12 @@ func locate(lines []string, failure error) error {
 	return lineError(line, "invalid YAML: "+problem+"\n  "+advice)
 }
 
-// reader turns nodes into text, and compares them with the lines that they come from.
+// reader converts YAML nodes to text. It compares the nodes with their source lines, to detect text that the parser has
+// changed.
 type reader struct {
 	lines []string
-	// runes are those of the line with the number cached. JSON can have all its keys on one line.
+	// runes caches the characters of one line, and cached is that line's number. A JSON file can have all its keys on one
+	// line, which would otherwise be converted again for each key.
 	runes  []rune
 	cached int
 }
@@ -177,7 +181,8 @@ func (r *reader) eachEntry(mapping *yaml.Node, visit func(name string, line int,
 	return nil
 }
 
-// text returns a scalar's bytes. Its errors do not repeat them, since they may be a password.
+// text returns the content of a scalar node, decoded if it has the tag !!binary. Errors never quote the content,
+// because it may be a password.
 func (r *reader) text(n *yaml.Node) (string, error) {
 	if problem := r.ambiguity(n); problem != "" {
 		return "", lineError(n.Line, problem)
@@ -192,7 +197,7 @@ func (r *reader) text(n *yaml.Node) (string, error) {
 	return string(decoded), nil
 }
 
-// ambiguity returns why a node cannot be taken as a name or a value, or "".
+// ambiguity returns the reason why n cannot be used as a name or a value, or "" if n is acceptable.
 func (r *reader) ambiguity(n *yaml.Node) string {
 	first, _ := utf8.DecodeRuneInString(n.Value)
 	last, _ := utf8.DecodeLastRuneInString(n.Value)
@@ -205,7 +210,7 @@ func (r *reader) ambiguity(n *yaml.Node) string {
 		return "the only tags (!) are !!binary and !!str" + quoteAdvice
 	case n.Tag != "!!binary" && r.joinsQuotedLines(n):
 		return "YAML would join these quoted lines; close the quote on this line, or use | for several lines"
-	case n.Style != 0: // quotes, a block or a tag say what is meant
+	case n.Style != 0: // a scalar that is quoted, is a block or has a tag is unambiguous
 		return ""
 	case n.Tag == "!!null":
 		return `the value is missing or null; write "" for an empty one, and quote null, ~ and text that begins with #`
@@ -226,8 +231,9 @@ func (r *reader) standsAsWritten(n *yaml.Node) bool {
 	return end < len(line) && string(line[start:end]) == n.Value
 }
 
-// joinsQuotedLines reports whether a line ends within a scalar's quotes, other than after a backslash. YAML turns that
-// break into a space, which ruins a pasted certificate. After a forgotten quote, it also swallows the next keys.
+// joinsQuotedLines reports whether a quoted scalar contains a line break that is not escaped by a backslash. YAML turns
+// such a line break into a space, which ruins a pasted certificate. And if the author has forgotten the closing quote,
+// the following keys become part of the value.
 func (r *reader) joinsQuotedLines(n *yaml.Node) bool {
 	if n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) == 0 {
 		return false
@@ -235,7 +241,7 @@ func (r *reader) joinsQuotedLines(n *yaml.Node) bool {
 	number := n.Line
 	rest := r.line(number)[n.Column-1:]
 	opening := slices.IndexFunc(rest, func(c rune) bool { return c == '"' || c == '\'' })
-	if opening < 0 { // a tag has the line to itself
+	if opening < 0 { // this line has only the scalar's tag, and the quotes begin on a later line
 		return false
 	}
 	quote := rest[opening]
@@ -258,7 +264,7 @@ func (r *reader) joinsQuotedLines(n *yaml.Node) bool {
 	return true
 }
 
-// line returns the characters of a line, of which the last is a line feed.
+// line returns the characters of the line with the given number, counted from 1. The last character is a line feed.
 func (r *reader) line(number int) []rune {
 	if r.cached != number {
 		r.cached = number
