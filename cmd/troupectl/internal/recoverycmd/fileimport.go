@@ -32,19 +32,21 @@ Each key is a write of its own; after a failure, run it again.`
 
 const largeImportAdvice = "export longer prefixes, or give the output of `get -w json` to `troupectl backup import`"
 
-// importGCPercent replaces Go's default of 100, with which garbage would double the memory that the file's keys take.
-// Collections are cheap here, since the keys and values have no pointers.
+// importGCPercent is the GOGC value during an import. With Go's default of 100, garbage would double the memory that
+// the file's keys need. Frequent collections are cheap here, because the bytes of keys and values contain no pointers.
 const importGCPercent = 40
 
-// fileImporter is one run of import. It differs from `backup import` in its input and in the guard of each write: the
-// ModRevision and Lease of its keys are those that the cluster had for the diff.
+// fileImporter holds the state of one run of `troupectl import`. Unlike `backup import`, this command reads a key file,
+// and writes each key only if the key has not changed in the cluster since the diff was computed. For that purpose, the
+// ModRevision and Lease fields in input.keys hold the values that compare has read from the cluster.
 type fileImporter struct {
 	importer
 	cmd                *cobra.Command
 	prefix, filePrefix string
 	yes, showSecrets   bool
 
-	// oldValues has the present values of the existing keys that differ, and unchanged counts the equal ones.
+	// oldValues holds the cluster's value of each existing key whose value in the file is different. unchanged counts the
+	// keys that have the same value in the cluster and in the file.
 	oldValues map[string][]byte
 	unchanged int
 }
@@ -54,7 +56,7 @@ type fileImportReport struct {
 	importReport
 	Undo      string `json:"undo,omitempty"`
 	Unchanged int    `json:"unchanged"`
-	// Remaining counts the keys that were refused, unanswered or not reached.
+	// Remaining counts the keys whose write was rejected, got no response, or was never sent.
 	Remaining int `json:"remaining"`
 }
 
@@ -90,7 +92,8 @@ func Import(e *cli.Env) *cobra.Command {
 }
 
 func (im *fileImporter) readFile(ctx context.Context, path string) error {
-	// Elsewhere --prefix takes no value, so out of habit it may swallow the next flag, even --dry-run.
+	// In other commands --prefix takes no value. A user who omits the value here out of habit would turn the next flag,
+	// even --dry-run, into the prefix.
 	if strings.HasPrefix(im.prefix, "-") {
 		return fmt.Errorf("--prefix needs a value, and %q looks like a flag; if it is none, put it in the file", im.prefix)
 	}
@@ -117,7 +120,7 @@ func (im *fileImporter) readFile(ctx context.Context, path string) error {
 	im.choosePrefix(file.Prefix)
 	im.input.keys = make([]importKey, 0, len(file.Pairs))
 	for i, pair := range file.Pairs {
-		file.Pairs[i] = keyfile.Pair{} // or all values would be in memory twice
+		file.Pairs[i] = keyfile.Pair{} // release the pair, or all values would be in memory twice
 		key := im.prefix + pair.Name
 		if key == "" {
 			return fmt.Errorf("%s: line %d: a key cannot be empty, but its name and the prefix both are", path, pair.Line)
@@ -128,7 +131,7 @@ func (im *fileImporter) readFile(ctx context.Context, path string) error {
 	return nil
 }
 
-// readText reads at most limit bytes. For a regular file it allocates only once.
+// readText reads at most limit bytes from in. If in is a regular file, the result's memory is allocated only once.
 func readText(in io.Reader, limit int64) (string, error) {
 	var text strings.Builder
 	if file, ok := in.(*os.File); ok {
@@ -171,7 +174,9 @@ func (im *fileImporter) reviewAndWrite(ctx context.Context) error {
 	return im.conclude(im.each(ctx, im.putIfUnchanged))
 }
 
-// compare reads the cluster's keys at one revision, and drops those of the file that are equal.
+// compare reads the cluster's keys at one revision, and compares them with the file's keys. It removes from
+// im.input.keys each key that already has the file's value. For each key with a different value, it records the
+// cluster's value, ModRevision and lease.
 func (im *fileImporter) compare(ctx context.Context) error {
 	keys := im.input.keys
 	if len(keys) == 0 {
@@ -243,12 +248,14 @@ func (im *fileImporter) printPlan(ctx context.Context, w io.Writer) {
 	printCount(w, "Keys with a warning above", warned)
 }
 
-// hides also covers a secret that --prefix takes out of its folder.
+// hides reports whether the diff of key must be hidden because the key is a secret. It also checks the key's name under
+// the file's own prefix, because --prefix may move a secret out of its "secrets" folder.
 func (im *fileImporter) hides(key string) bool {
 	return !im.showSecrets && (values.IsSecret(key) || values.IsSecret(im.filePrefix+key[len(im.prefix):]))
 }
 
-// putIfUnchanged awaits its answer even after an interrupt, so that the report is true.
+// putIfUnchanged writes one key, unless the key has changed since compare read it. It waits for the response even if
+// the user interrupts the command, so that the report shows whether the key was written.
 func (im *fileImporter) putIfUnchanged(ctx context.Context, pair *importKey) (action, error) {
 	ctx, cancel := im.env.Timeout(context.WithoutCancel(ctx))
 	defer cancel()
@@ -281,12 +288,13 @@ func (im *fileImporter) putIfUnchanged(ctx context.Context, pair *importKey) (ac
 func (im *fileImporter) report(keys []importKey) fileImportReport {
 	r := newImportReport(keys, im.dryRun)
 	if r.Keys == nil {
-		r.Keys = []keyAction{} // scripts iterate over it
+		r.Keys = []keyAction{} // scripts iterate over this field, so it must be [] in JSON and not null
 	}
 	return fileImportReport{importReport: r, Unchanged: im.unchanged, Remaining: len(keys) - len(r.Keys)}
 }
 
-// conclude reports the writes. It names the keys again only if the plan was not carried out in full.
+// conclude prints the result of the writes, and returns an error if the import is incomplete. The plan has already
+// listed the keys, so conclude lists them again only for an incomplete import.
 func (im *fileImporter) conclude(failure error) error {
 	report := im.report(im.input.keys)
 	report.Undo = im.undoCommand()
@@ -308,7 +316,7 @@ func (im *fileImporter) conclude(failure error) error {
 			fmt.Fprintln(w, heading)
 			printActions(im.env, w, report.Keys)
 		}
-		if report.Undo != "" { // before the counts, which scripts take from the last lines
+		if report.Undo != "" { // print this first, because scripts expect the counts in the last lines
 			fmt.Fprintf(w, "%s: %s\n", undo, report.Undo)
 		}
 		fmt.Fprintln(w, "Keys written:", report.Written)
@@ -318,7 +326,8 @@ func (im *fileImporter) conclude(failure error) error {
 	}))
 }
 
-// undoCommand reverts the acknowledged writes, and no other client's. It is empty if there are none.
+// undoCommand returns a revert command line that undoes the acknowledged writes of this import, and keeps the writes of
+// all other clients. It returns "" if no write was acknowledged.
 func (im *fileImporter) undoCommand() string {
 	var own []int64
 	leased := false
@@ -343,6 +352,6 @@ func (im *fileImporter) undoCommand() string {
 	}
 	flags = append(flags, fmt.Sprint("--to-revision=", own[0]-1))
 	keep := keepAllBut(own)
-	prefix, _, _ := strings.Cut(im.prefix, "\x00") // a shell cannot pass that byte
+	prefix, _, _ := strings.Cut(im.prefix, "\x00") // a shell cannot pass a NUL byte in an argument
 	return keyCommand("revert", prefix, append(flags, keep.flags()...))
 }

@@ -19,9 +19,10 @@ import (
 	"troupe/proto/bytesize"
 )
 
-// Several keys are written at a time, so that they share the members' syncs and the system calls of both sides. More
-// than importsAtOnceMin are under way only if together they stay within importBytesAtOnce, so that the last of them
-// does not time out on a slow network.
+// An import writes several keys concurrently, so that the writes share disk syncs on the members, and system calls on
+// both client and members. The concurrency is between importsAtOnceMin and importsAtOnceMax. It exceeds the minimum
+// only if the concurrent requests together stay within importBytesAtOnce, so that the last request does not time out on
+// a slow network.
 const (
 	importsAtOnceMin  = 16
 	importsAtOnceMax  = 128
@@ -83,7 +84,7 @@ func importCommand(e *cli.Env) *cobra.Command {
 	return cmd
 }
 
-// open returns a file, or standard input for "-".
+// open opens the file at path, or returns standard input if path is "-".
 func (im *importer) open(path string) (io.ReadCloser, error) {
 	if path == "-" {
 		return io.NopCloser(im.env.In), nil
@@ -120,7 +121,8 @@ func (im *importer) run(ctx context.Context, in io.Reader) error {
 	return fmt.Errorf("the import stopped (keys written: %d): %w", report.Written, err)
 }
 
-// each records what step returns for each key, until one fails.
+// each calls step for the input's keys, several at a time, and stores the returned action in each key. It skips the
+// keys of locks and elections unless includeLocks is set. It stops after the first error.
 func (im *importer) each(ctx context.Context, step func(context.Context, *importKey) (action, error)) error {
 	return inParallel(ctx, importsAtOnce(im.input.keys), len(im.input.keys), func(i int) (err error) {
 		k := &im.input.keys[i]
@@ -143,10 +145,12 @@ func importsAtOnce(keys []importKey) int {
 	return min(max(importBytesAtOnce/largest, importsAtOnceMin), importsAtOnceMax)
 }
 
-// writeBytes bounds the size of the request that writes a key. Its guard names the key too.
+// writeBytes returns an upper bound on the size of the request that writes pair. The key counts twice, because the
+// transaction's compare contains it too.
 func writeBytes(pair exported) int { return 2*len(pair.Key) + len(pair.Value) + txnBytesPerKey }
 
-// sizeWarning is empty unless a write will probably be refused. No call tells the members' real limit.
+// sizeWarning returns a warning if the write of pair will probably be rejected as too large, and otherwise "". No API
+// call returns the members' actual limit, so sizeWarning assumes that they use the default.
 func (im *importer) sizeWarning(pair exported) string {
 	size := writeBytes(pair)
 	const stops = "The import would stop at this key, after it has written others."
@@ -172,7 +176,9 @@ func (im *importer) leavesOut(pair exported) bool {
 	return !im.includeLocks && ownership.IsLock(string(pair.Key), pair.Lease)
 }
 
-// findTTLs gives each key from get the TTL for a successor of its lease. It fails if a key to be written has none.
+// findTTLs sets LeaseTTL for each leased key that comes from the output of `get`, which contains no TTLs. The TTL is
+// needed to grant a new lease if the key's own lease has ended. It is taken from the cluster if the lease still exists,
+// and otherwise from --lease-ttl. findTTLs fails if neither provides a TTL for a key that would be written.
 func (im *importer) findTTLs(ctx context.Context) error {
 	var leases []int64
 	for _, k := range im.input.keys {
@@ -203,7 +209,7 @@ func (im *importer) findTTLs(ctx context.Context) error {
 	return nil
 }
 
-// predict returns what put would do now.
+// predict returns the action that put would take in the cluster's current state, without writing anything.
 func (im *importer) predict(ctx context.Context, pair exported) (action, error) {
 	ctx, cancel := im.env.Timeout(ctx)
 	defer cancel()
@@ -224,7 +230,8 @@ func (im *importer) put(ctx context.Context, pair exported) (action, error) {
 	defer cancel()
 	done, err := im.putWith(ctx, pair, clientv3.LeaseID(pair.Lease))
 	var lease clientv3.LeaseID
-	// A successor with a short TTL may end during the import.
+	// If the key's lease has ended, use a replacement lease. Try twice, because a replacement with a short TTL may itself
+	// expire during the import.
 	for try := 0; try < 2 && errors.Is(err, rpctypes.ErrLeaseNotFound); try++ {
 		if lease, err = im.successors.get(ctx, im.client, pair.Lease, pair.LeaseTTL, lease); err != nil {
 			return "", err
@@ -238,7 +245,7 @@ func (im *importer) putWith(ctx context.Context, pair exported, lease clientv3.L
 	key := string(pair.Key)
 	put := clientv3.OpPut(key, string(pair.Value), clientv3.WithLease(lease))
 	var txn clientv3.Txn
-	if im.overwrite { // a user who may only write goes on with the plain put
+	if im.overwrite { // the Txn also reads, so a user with only write permission falls back to a plain put below
 		txn = im.client.Txn(cli.ExpectDenial(ctx))
 	} else {
 		txn = im.client.Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(key), "=", 0))
@@ -249,7 +256,7 @@ func (im *importer) putWith(ctx context.Context, pair exported, lease clientv3.L
 			return actionWrite, nil
 		}
 	}
-	if overQuota(err) { // an equal value may have been there before
+	if overQuota(err) { // a read can only rule the write out: an equal value may have been there before
 		if r, readErr := im.client.Get(ctx, key); readErr == nil &&
 			(len(r.Kvs) == 0 || !bytes.Equal(r.Kvs[0].Value, pair.Value)) {
 			return "", err

@@ -15,33 +15,39 @@ const (
 	actionCreate    action = "create"
 	actionOverwrite action = "overwrite"
 	actionKeep      action = "keep"
-	// actionWrite is a creation or an overwrite by a user who may not read the key, and so cannot tell.
+	// actionWrite means that the key was either created or overwritten. The command cannot tell which, because the user
+	// has no permission to read the key.
 	actionWrite action = "write"
 
 	actionDelete action = "delete"
-	// actionSkip leaves a key as it is, because the lease of its old value has ended.
+	// actionSkip means that revert leaves the key unchanged, because the lease of the key's old value has ended.
 	actionSkip action = "skip"
-	// actionLeased leaves a key as it is because it has a live lease, and actionLock because it is, or was, the key
-	// of a lock or an election.
+	// actionLeased means that the key is left unchanged because it has a live lease. actionLock means that the key is left
+	// unchanged because it belongs, or belonged, to a lock or an election.
 	actionLeased action = "leased"
 	actionLock   action = "lock"
-	// With --by, actionOthers leaves a key as it is because not all its changes are that user's, and actionUnknown
-	// because the backup lacks one.
+	// actionOthers and actionUnknown occur only in `revert --by USER`, and both leave the key unchanged. actionOthers
+	// means that another user has also changed the key. actionUnknown means that the backup may lack one of the key's
+	// changes, so the author of that change is unknown.
 	actionOthers  action = "others"
 	actionUnknown action = "unknown"
-	// With --by, actionTied leaves a key as it is because a key that was written in the same transaction stays, and
-	// actionPartial because one lies outside the selected keys.
+	// actionTied and actionPartial occur only in `revert --by USER`. Both leave the key unchanged, so that no transaction
+	// is undone in part. actionTied means that another key written by the same transaction is not reverted. actionPartial
+	// means that the transaction also wrote a key outside the keys selected for the revert.
 	actionTied    action = "tied"
 	actionPartial action = "partial"
-	// actionTooLarge leaves a key as it is, because no request can hold its old value together with a guard.
+	// actionTooLarge means that revert leaves the key unchanged, because a transaction with the key's old value and the
+	// compare that guards the write would exceed the size limit of a request.
 	actionTooLarge action = "too-large"
 
-	// actionUnwritten and actionUnanswered are listed apart from the others, as unfinished.
+	// actionUnwritten marks a key whose write was rejected or never sent, and actionUnanswered a key whose write may or
+	// may not have taken effect. Reports list these keys separately from all others (see unfinished).
 	actionUnwritten  action = "unwritten"
 	actionUnanswered action = "unanswered"
 )
 
-// importReport is the output of `import -w json`. In a dry run it says what would happen.
+// importReport is the output of `backup import -w json`, and part of the output of `import -w json`. In a dry run, it
+// describes what would happen.
 type importReport struct {
 	Kept    int         `json:"kept"`
 	Written int         `json:"written"`
@@ -78,7 +84,8 @@ func newImportReport(keys []importKey, dryRun bool) importReport {
 	return r
 }
 
-// print writes the report. A real import names its keys on standard error, so that scripts can read the counts alone.
+// print writes the report. Except in a dry run, the text format lists the keys on standard error, so that scripts find
+// only the counts on standard output.
 func (r importReport) print(e *cli.Env) error {
 	return cli.Print(e, r, func(w io.Writer) {
 		if r.DryRun {
@@ -110,7 +117,8 @@ func printActions(e *cli.Env, w io.Writer, keys []keyAction) {
 	_ = out.Flush() // cli.Print reports the errors of standard output
 }
 
-// printAction escapes a key even in a pipe, where a line break in it could pass for the line of another.
+// printAction prints one line with an action and its key. It escapes the key even if the output is a pipe, because a
+// line break in the key could otherwise look like the start of another key's line.
 func printAction(e *cli.Env, w io.Writer, k keyAction) {
 	fmt.Fprintf(w, "%-9s  %s\n", k.Action, cli.Text(e.Bytes(k.Key)))
 }

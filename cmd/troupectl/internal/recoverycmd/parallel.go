@@ -8,10 +8,11 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// inParallel calls step for 0 to count-1, atOnce at a time, until one fails or ctx ends. It waits for running steps, so
-// that their results can be reported.
+// inParallel calls step for each i from 0 to count-1, with up to atOnce calls running concurrently. It starts no
+// further calls once a call has failed or ctx has ended. It always waits for the running calls, so that the caller can
+// report their results.
 //
-// Each goroutine takes many steps, because a new one would have to grow its stack again for each gRPC call.
+// Each goroutine runs many steps. With one goroutine per step, every gRPC call would have to grow a new stack.
 func inParallel(ctx context.Context, atOnce, count int, step func(i int) error) error {
 	workers, failed := errgroup.WithContext(ctx)
 	var taken atomic.Int64
