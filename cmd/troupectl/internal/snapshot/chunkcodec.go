@@ -8,10 +8,11 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// chunkCodec is gRPC's codec for one download, with a buffer of its own in which it joins the frames of a chunk.
+// chunkCodec wraps gRPC's protobuf codec for one snapshot download. It joins the frames of each chunk in its own
+// reusable buffer, instead of a buffer from gRPC's pool.
 //
-// A chunk has a little more than 32 KiB, and the next size in gRPC's pool is 1 MiB. The pool clears all of that for
-// each chunk, which costs more than the checksum and the checks of the backup together.
+// A chunk is slightly larger than 32 KiB, and the next buffer size in the pool is 1 MiB. The pool would zero that whole
+// buffer for each chunk, which takes longer than computing the checksum and verifying the backup together.
 type chunkCodec struct {
 	encoding.CodecV2
 	joined []byte
@@ -19,10 +20,11 @@ type chunkCodec struct {
 
 func newChunkCodec() *chunkCodec { return &chunkCodec{CodecV2: encoding.GetCodecV2(grpcproto.Name)} }
 
-// Name is empty, so that the call has the same content type as all others.
+// Name returns "", so that gRPC sends the same content type for the download as for all other calls.
 func (*chunkCodec) Name() string { return "" }
 
-// Unmarshal can reuse the buffer, because a decoded message does not refer to its encoding.
+// Unmarshal joins frames in c.joined, and decodes them into message. Reusing the buffer is safe, because a decoded
+// message keeps no reference to the encoded bytes.
 func (c *chunkCodec) Unmarshal(frames mem.BufferSlice, message any) error {
 	c.joined = slices.Grow(c.joined[:0], frames.Len())[:frames.Len()]
 	frames.CopyTo(c.joined)
