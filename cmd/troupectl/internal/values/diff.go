@@ -10,18 +10,21 @@ import (
 	anchored "github.com/rogpeppe/go-internal/diff"
 )
 
-// exactEditsMax is the number of edits at which go-udiff gives up, and shows the rest as replaced. An anchored diff has
-// no such limit, but matches only around unique lines. So beyond this number, the shorter of the two is shown.
+// exactEditsMax is the number of edits at which go-udiff stops searching, and shows the rest of the text as replaced.
+// The anchored diff algorithm has no such limit, but finds matches only around unique lines. So if go-udiff's result
+// has more edits than this, Diff runs the anchored algorithm too, and returns the result with fewer edits.
 const exactEditsMax = 100
 
-// Diff returns the lines of a unified diff, without file names and line breaks. It is empty only for equal values.
-// JSON on one line is compared indented, and binary values as hex dumps.
+// Diff returns the lines of a unified diff of two values, without the file name header and without line endings. The
+// result is empty only if the values are equal. Single-line JSON is indented before the comparison, and binary values
+// are compared as hex dumps.
 func Diff(before, after []byte) []string {
 	if bytes.Equal(before, after) {
 		return nil
 	}
 	from, to := comparableForms(before, after)
-	// Most values have no final line break, which is worth a remark only if the other value has one.
+	// Most values do not end in a line break. The diff should mention a missing final line break only if the other value
+	// has one, so add one to both values if both lack it.
 	if !strings.HasSuffix(from, "\n") && !strings.HasSuffix(to, "\n") {
 		from, to = terminated(from), terminated(to)
 	}
@@ -38,8 +41,9 @@ func Diff(before, after []byte) []string {
 	return lines
 }
 
-// addedLines returns go-udiff's diff from nothing to a text that ends in a line break. The library would search for
-// common lines even then, and an import shows such a diff for each new key.
+// addedLines returns the diff that go-udiff would produce from an empty text to text, which must end in a line break.
+// It is a shortcut: go-udiff searches for common lines even if one side is empty, and an import prints such a diff for
+// every new key.
 func addedLines(text string) []string {
 	lines := []string{"@@ -0,0 +1 @@"}
 	for line := range strings.SplitSeq(strings.TrimSuffix(text, "\n"), "\n") {
@@ -51,7 +55,7 @@ func addedLines(text string) []string {
 	return lines
 }
 
-// hunks returns the lines of a unified diff behind its header, and how many of them are added or removed.
+// hunks returns the lines that follow the header of a unified diff, and the number of added or removed lines.
 func hunks(unified string) (lines []string, edits int) {
 	_, body, _ := strings.Cut(unified, "+++ after\n")
 	lines = strings.Split(strings.TrimSuffix(body, "\n"), "\n")
@@ -63,7 +67,8 @@ func hunks(unified string) (lines []string, edits int) {
 	return lines, edits
 }
 
-// comparableForms turns two different values into two different texts.
+// comparableForms converts two different values to the texts that Diff compares: hex dumps, indented JSON, or the
+// values themselves. The two texts always differ.
 func comparableForms(before, after []byte) (from, to string) {
 	if !IsText(before) || !IsText(after) {
 		return hex.Dump(before), hex.Dump(after)
@@ -76,7 +81,8 @@ func comparableForms(before, after []byte) (from, to string) {
 	return string(before), string(after)
 }
 
-// unfold indents JSON that stands on one line. An empty value passes too, since it stands for a missing key.
+// unfold indents value, and reports whether value is JSON on a single line. It also returns true for an empty value,
+// because an empty value stands for a missing key.
 func unfold(value []byte) (string, bool) {
 	line := bytes.TrimRight(value, "\r\n")
 	if bytes.Contains(line, []byte("\n")) {
