@@ -14,11 +14,12 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// bumpedRevisionMax leaves half of all revisions for the writes after a restore.
+// bumpedRevisionMax is the highest revision that a revision bump may produce. It leaves half of all possible revisions
+// for the writes after a restore.
 const bumpedRevisionMax = math.MaxInt64 / 2
 
-// InspectDatabase is InspectSnapshot for a backup or the database of a stopped member.
-// evidence is as in BoltOptions.
+// InspectDatabase checks a backup or the database of a stopped member, without changing the file. evidence describes
+// corruption that was found earlier in this database, or is "" (see BoltOptions.Evidence).
 func InspectDatabase(path, evidence string) (DatabaseInfo, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -27,19 +28,21 @@ func InspectDatabase(path, evidence string) (DatabaseInfo, error) {
 	return dbread.InspectDatabase(f, evidence)
 }
 
-// CheckedCopy is the copy of a backup that has passed the checks of InspectDatabase. Nobody else may write to it.
+// CheckedCopy is a private copy of a backup that has passed the checks of InspectDatabase. The file may be changed only
+// through Reset.
 type CheckedCopy struct {
-	// DatabaseInfo describes what the backup held.
+	// DatabaseInfo describes the backup as it was before Reset.
 	DatabaseInfo
-	// ContentHash is a hash of the state in the backup, or nil if CheckCopy was not asked for it. It is the same for all
-	// members' snapshots of that state, however far each has compacted its history.
+	// ContentHash is a hash of the state in the backup, or nil if CheckCopy was called without withHash. Snapshots of the
+	// same state have the same hash on all members, however far each member has compacted its history.
 	ContentHash []byte
 
 	path      string
 	condition boltfile.Condition
 }
 
-// CheckCopy checks the copy of a backup at path. It walks the file once, for all steps of a restore.
+// CheckCopy checks the copy of a backup at path. If withHash is true, it also computes ContentHash. The later steps of
+// a restore reuse the result, so that the file's pages are walked only once.
 func CheckCopy(path string, withHash bool) (*CheckedCopy, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -52,7 +55,7 @@ func CheckCopy(path string, withHash bool) (*CheckedCopy, error) {
 	return &CheckedCopy{db.DatabaseInfo, db.ContentHash, path, db.Condition}, nil
 }
 
-// ResetDatabase is CheckCopy followed by Reset. It returns what the backup held.
+// ResetDatabase calls CheckCopy and then Reset. It returns a description of the backup as it was before the reset.
 func ResetDatabase(path string, start SnapshotInfo, members []proto.BucketWrite, bump uint64) (DatabaseInfo, error) {
 	db, err := CheckCopy(path, false)
 	if err != nil {
@@ -61,8 +64,9 @@ func ResetDatabase(path string, start SnapshotInfo, members []proto.BucketWrite,
 	return db.DatabaseInfo, db.Reset(start, members, bump)
 }
 
-// Reset makes the copy the database of a new cluster: members replace the old membership, and start is its position in
-// the new WAL. A positive bump is added to the revision, which is then marked as compacted. Call it only once.
+// Reset turns the copy into the database of a new cluster. It deletes the old membership, applies the writes in
+// members, and stores the index and term of start as the database's position in the new WAL. If bump is positive, it is
+// added to the revision, and the resulting revision is marked as compacted. Call Reset only once.
 func (c *CheckedCopy) Reset(start SnapshotInfo, members []proto.BucketWrite, bump uint64) error {
 	number := func(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 	writes := append([]proto.BucketWrite{
@@ -78,7 +82,8 @@ func (c *CheckedCopy) Reset(start SnapshotInfo, members []proto.BucketWrite, bum
 	return boltfile.RewriteInspected(c.path, c.condition, membership, writes)
 }
 
-// BumpDatabase does only the bump of ResetDatabase, to a database that nobody has open.
+// BumpDatabase adds a positive bump to the revision of the database at path, and marks the resulting revision as
+// compacted. Unlike ResetDatabase, it changes nothing else. The database must not be open.
 func BumpDatabase(path string, bump uint64) error {
 	info, err := InspectDatabase(path, "")
 	if err != nil {
@@ -91,15 +96,16 @@ func BumpDatabase(path string, bump uint64) error {
 	return boltfile.Rewrite(path, nil, writes)
 }
 
-// SetRestoreFloor records DatabaseInfo.RestoreFloor in a database that nobody has open. The record is never removed,
-// because it means nothing once the revision has passed it.
+// SetRestoreFloor stores floor, the lowest revision at which a cluster restored from this database should start
+// (DatabaseInfo.RestoreFloor). The database must not be open. The record is never removed, because it has no effect
+// once the revision has passed floor.
 func SetRestoreFloor(path string, floor proto.Revision) error {
 	return boltfile.Rewrite(path, nil, []proto.BucketWrite{{
 		Bucket: proto.BucketMeta, Key: schema.MetaRestoreFloor, Value: binary.BigEndian.AppendUint64(nil, uint64(floor)),
 	}})
 }
 
-// AuthOff returns the write that turns authentication off. The users and roles stay.
+// AuthOff returns the write that turns authentication off. That write keeps the users and roles.
 func AuthOff() proto.BucketWrite {
 	return proto.BucketWrite{Bucket: proto.BucketAuth, Key: schema.AuthEnabledKey, Value: []byte{0}}
 }
@@ -118,19 +124,21 @@ func bumpWrites(from proto.Revision, bump uint64) ([]proto.BucketWrite, error) {
 	}, nil
 }
 
-// ReplaceAuth gives the database at path, which nobody has open, the records of another one's three auth buckets.
+// ReplaceAuth replaces the content of the three auth buckets of the database at path with records, which are the
+// AuthRecords of another database. The database at path must not be open.
 func ReplaceAuth(path string, records []proto.BucketWrite) error {
 	return boltfile.Rewrite(path, []proto.Bucket{proto.BucketAuth, proto.BucketAuthUsers, proto.BucketAuthRoles}, records)
 }
 
-// ZeroFreePages removes the remains of deleted values from a new database that nobody has open. The caller syncs it.
+// ZeroFreePages overwrites the free pages of a newly built database with zeros, so that no deleted values remain in the
+// file. The database must not be open. The caller must sync the file afterwards.
 func ZeroFreePages(path string) error { return dbfile.WithFinding(path, boltfile.ZeroFreePages(path)) }
 
 // InspectSnapshot checks a database received from a peer, without changing it.
 func InspectSnapshot(path string) (SnapshotInfo, error) { return dbread.InspectSnapshot(path) }
 
-// RemoveLeftovers removes from the directory of the file what a crash has left there: half-received snapshots (tmp*)
-// and half-made copies of a defragmentation (db.tmp*).
+// RemoveLeftovers removes the temporary files that a crash has left in the database's directory: partly received
+// snapshots (tmp*), and unfinished copies made by a defragmentation (db.tmp*).
 func RemoveLeftovers(directory string) (removed []string, err error) {
 	return backend.RemoveLeftovers(directory)
 }
