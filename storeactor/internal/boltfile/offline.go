@@ -14,18 +14,22 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// Condition is what the check of a sound database has found.
+// Condition describes a database that has passed the checks of Inspect.
 type Condition struct {
 	// TornHeader reports that one of the two meta pages is invalid, as after a crash during a commit.
 	TornHeader bool
-	// Verified reports that checksums cover all records.
+	// Verified reports that the checksum stored in the database (the seal) matches all its records.
 	Verified bool
 
 	walk *walk
 }
 
-// Inspect checks the pages, buckets and checksums of the database in f, passes its key bucket to records, calls read
-// with a view of it, and closes f. It writes nothing. evidence is that of an earlier finding, or "".
+// Inspect checks the pages, buckets and checksums of the database in f, without writing to it. During the check, it
+// passes each record of the key bucket to records. If the check succeeds, it calls read with a view of the database.
+// Inspect always closes f.
+//
+// evidence is the Evidence of a proto.Finding, the record of corruption found earlier in this database, or "". Inspect
+// fails as long as that corruption may still be present.
 func Inspect(f *os.File, evidence string, records Records, read func(dbfile.FileView, Condition) error) (err error) {
 	defer f.Close()
 	w, err := checkFile(f, records, checkOptions{evidence: evidence})
@@ -54,8 +58,10 @@ func Inspect(f *os.File, evidence string, records Records, read func(dbfile.File
 	return read(view, Condition{TornHeader: metas < 2, Verified: w.verified(), walk: w})
 }
 
-// ReadMapped calls read with the bytes of the database that Inspect has a view of. The offsets that Records got are
-// positions in those bytes, which are valid only during the call. A page that cannot be read ends read with an error.
+// ReadMapped calls read with the memory-mapped bytes of a database file. The argument of must be the view that Inspect
+// has passed to its callback. The offsets that Inspect has passed to Records are positions in these bytes, which are
+// valid only until read returns. If read touches a page that cannot be read from disk, it is aborted, and ReadMapped
+// returns an error.
 func ReadMapped(of dbfile.FileView, read func(file []byte) error) error {
 	v, ok := of.(*view)
 	if !ok {
@@ -64,7 +70,8 @@ func ReadMapped(of dbfile.FileView, read func(file []byte) error) error {
 	return v.read(proto.BucketKey, func(bucket int) error { return read(v.trees[bucket].mapped) })
 }
 
-// InspectView checks the commit that a view of an open database sees, and passes its key bucket to records.
+// InspectView checks the pages and checksums of an open database, as of the commit that the given view sees. It passes
+// each record of the key bucket to records.
 func InspectView(of dbfile.FileView, records Records) error {
 	v, ok := of.(*view)
 	if !ok {
@@ -87,7 +94,8 @@ func InspectView(of dbfile.FileView, records Records) error {
 	return v.of.noteDamage(err)
 }
 
-// Rewrite empties some buckets and then stores records, in one sealed commit. The database must have passed Inspect.
+// Rewrite deletes all records from the buckets in empty, and then applies puts. It does both in one commit, which also
+// updates the database's stored checksum (the seal). The database at path must have passed Inspect.
 func Rewrite(path string, empty []proto.Bucket, puts []proto.BucketWrite) error {
 	f, err := os.OpenFile(path, os.O_RDWR, fileMode)
 	if err != nil {
@@ -101,8 +109,9 @@ func Rewrite(path string, empty []proto.Bucket, puts []proto.BucketWrite) error 
 	return w.rewrite(f, empty, puts)
 }
 
-// RewriteInspected is Rewrite for a private copy that has not changed since Inspect found it in that condition. It
-// does not read the pages again, and stores the freelist first, so that bbolt does not read them either.
+// RewriteInspected is a faster Rewrite for a private copy of a database. found must be the result of Inspect for that
+// copy, and the file must not have changed since. RewriteInspected reuses the walk of Inspect instead of reading all
+// pages again. For a large file it first stores a freelist, so that bbolt does not read all pages to build one.
 func RewriteInspected(path string, found Condition, empty []proto.Bucket, puts []proto.BucketWrite) error {
 	f, err := os.OpenFile(path, os.O_RDWR, fileMode)
 	if err != nil {
@@ -111,7 +120,7 @@ func RewriteInspected(path string, found Condition, empty []proto.Bucket, puts [
 	defer f.Close()
 	w := found.walk
 	w.file = f
-	// A freelist for an older commit would destroy the newest.
+	// If the file had a newer commit than the walk has seen, a freelist built from the walk would destroy that commit.
 	if meta, _, err := newestBoltMeta(f, math.MaxInt64); err != nil || meta.record != w.meta.record {
 		return cmp.Or(err, fmt.Errorf("%s has changed since it was checked", path))
 	}
@@ -123,7 +132,8 @@ func RewriteInspected(path string, found Condition, empty []proto.Bucket, puts [
 	return w.rewrite(f, empty, puts)
 }
 
-// rewrite commits to f, which has the database that was walked, and closes f.
+// rewrite empties the buckets in empty and applies puts, in one commit to f. f must be the file that w has walked.
+// rewrite closes f.
 func (w *walk) rewrite(f *os.File, empty []proto.Bucket, puts []proto.BucketWrite) (err error) {
 	file, err := openDescriptor(f, bbolt.Options{
 		Timeout: lockWaitDefault, NoFreelistSync: true, PageSize: int(w.meta.pageSize),
@@ -140,7 +150,7 @@ func (w *walk) rewrite(f *os.File, empty []proto.Bucket, puts []proto.BucketWrit
 	return dbfile.Commit(file.Begin, append(deletions, puts...)...)
 }
 
-// deletionsOf returns the writes that empty some buckets.
+// deletionsOf returns the writes that delete every record in the given buckets.
 func deletionsOf(file *File, buckets []proto.Bucket) (writes []proto.BucketWrite, err error) {
 	view, err := file.View()
 	if err != nil {

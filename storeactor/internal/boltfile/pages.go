@@ -27,28 +27,32 @@ const (
 	boltFreelistPage = 0x10
 	boltBucketFlag   = 0x01
 	boltNoFreelist   = math.MaxUint64
-	// boltDepthMax bounds the walk. Branch pages have two children or more, so no real tree comes close.
+	// boltDepthMax limits the depth of a walk. Every branch page has at least two children, so no valid tree is nearly
+	// this deep.
 	boltDepthMax = 64
 )
 
-// treeKind says which tree a page belongs to.
+// treeKind identifies the kind of B+tree that a page belongs to.
 type treeKind uint8
 
 const (
-	rootTree  treeKind = iota // holds only buckets; no other tree holds any
+	rootTree  treeKind = iota // the top-level tree; it contains only buckets, and no other tree contains a bucket
 	keyTree                   // the key bucket
 	otherTree                 // any other bucket
 )
 
-// parent is what a branch page requires of its children. Above the top page of a tree is a parent without keys.
+// parent holds what is needed to check the children of a branch page: their key ranges, and the tree that they belong
+// to. The root page of a tree has a parent without keys.
 type parent struct {
-	keys   []byte // the first key of each child, then the limit of the last
+	keys   []byte // the first key of each child, then the upper limit of the last child, all concatenated
 	tree   treeKind
-	bucket int // see bucketNumber
+	bucket int // the bucket's index in dbfile.Buckets, or -1; see bucketNumber
 }
 
-// pageRef is a page that has been claimed and is still to be checked. There is one for every leaf of the file at the
-// same time, so it is small: its keys k must satisfy parent.keys[low:high] <= k < parent.keys[high:high+highSize].
+// pageRef refers to a page that the walk has marked as used (see claim), but has not checked yet. A walk holds a
+// pageRef for every leaf of the file at once, so the struct must be small. It therefore stores the page's key range as
+// offsets into parent.keys. Every key k of the page must satisfy
+// parent.keys[low:high] <= k < parent.keys[high:high+highSize].
 type pageRef struct {
 	id        uint64
 	parent    *parent
@@ -56,33 +60,33 @@ type pageRef struct {
 	highSize  uint32
 }
 
-// limits returns the range of the page's keys. An empty limit is none.
+// limits returns the bounds of the page's keys: low <= key < high. An empty slice means that there is no bound.
 func (r pageRef) limits() (low, high []byte) {
 	return r.parent.keys[r.low:r.high], r.parent.keys[r.high:][:r.highSize]
 }
 
 func (r pageRef) inKeyBucket() bool { return r.parent.tree == keyTree }
 
-// pageChecker is one worker of a walk.
+// pageChecker holds the state of one worker goroutine of a walk.
 type pageChecker struct {
 	*walk
-	record   func(key, value []byte, offset int64) // nil if nobody wants the records
-	children []pageRef                             // of the pages checked since the last branch began
-	earlier  [][]pageRef                           // the other children on this level
-	buffer   []byte                                // the current span
-	value    []byte                                // a value that reaches beyond it
+	record   func(key, value []byte, offset int64) // receives the key bucket's records; may be nil
+	children []pageRef                             // pages queued for the next level since the last beginBranch
+	earlier  [][]pageRef                           // pages queued for the next level before the last beginBranch
+	buffer   []byte                                // the bytes of the span that is being checked
+	value    []byte                                // scratch space for a value that extends beyond buffer
 
-	added      bucketSums // of the records that this worker has read
+	added      bucketSums // per bucket, the sum of the checksums of the records that this worker has read
 	checksums  checksum.Builder
-	nextLeaf   []byte // the first key of the leaf that would continue the builder's run
-	foreignKey bool   // the key bucket has a key that is no revision
+	nextLeaf   []byte // the lower limit of the next leaf in key order; any other leaf starts a new run in checksums
+	foreignKey bool   // this worker has found a key in the key bucket that is not a revision
 }
 
 // boltPage is a page with its overflow pages, or the page inside an inline bucket.
 type boltPage struct {
 	id           uint64
 	offset, size int64
-	head         []byte // the bytes from offset on, at least the header
+	head         []byte // the loaded bytes of the file from offset on; includes at least the page header
 }
 
 func (p *boltPage) kind() uint16 { return binary.LittleEndian.Uint16(p.head[8:]) }
@@ -101,7 +105,7 @@ func damagedPage(id uint64, problem string) error {
 	return &dbfile.Fault{Err: fmt.Errorf("%w: %s %s", dbfile.ErrDamaged, place, problem), Place: place}
 }
 
-// load reads the pages from first to before end into the buffer.
+// load reads the pages with IDs in [first, end) into c.buffer.
 func (c *pageChecker) load(first, end uint64) error {
 	size := int(int64(end-first) * c.meta.pageSize)
 	c.buffer = slices.Grow(c.buffer[:0], size)[:size]
@@ -135,7 +139,7 @@ func (c *pageChecker) checkSpan(s *span) error {
 	return nil
 }
 
-// page checks the header of a page and claims its overflow pages.
+// page checks the header of page id, which is at the start of head, and marks the page's overflow pages as used.
 func (c *pageChecker) page(id uint64, head []byte) (p boltPage, err error) {
 	if binary.LittleEndian.Uint64(head) != id {
 		return p, damagedPage(id, "has a wrong header")
@@ -150,7 +154,7 @@ func (c *pageChecker) page(id uint64, head []byte) (p boltPage, err error) {
 	return boltPage{id: id, offset: int64(id) * size, size: int64(1+overflow) * size, head: head}, nil
 }
 
-// read returns n bytes of a page.
+// read returns n bytes of p, starting at offset at within the page. It reads from the file if p.head is too short.
 func (c *pageChecker) read(p *boltPage, at, n int64) ([]byte, error) {
 	if at+n > p.size {
 		return nil, damagedPage(p.id, "points beyond its end")
@@ -177,7 +181,7 @@ func (c *pageChecker) element(p *boltPage, i int64) (e boltElement, err error) {
 		e.flags, keyAt, keySize, e.valueSize = field(0), at+field(1), field(2), field(3)
 	}
 	e.valueAt = keyAt + keySize
-	// The first key follows the last element directly, which exposes a damaged count.
+	// In a valid page, the first key directly follows the last element header. Checking that detects a corrupt count.
 	if keySize == 0 || keySize > bbolt.MaxKeySize || e.valueAt+e.valueSize > min(p.size, math.MaxInt32) ||
 		i == 0 && keyAt != boltPageHeader+p.count()*boltElementSize {
 		return e, damagedPage(p.id, "has an element with an invalid position or size")
@@ -186,7 +190,7 @@ func (c *pageChecker) element(p *boltPage, i int64) (e boltElement, err error) {
 	return e, err
 }
 
-// checkElements checks the entries of a page, and queues the pages that they name.
+// checkElements checks the entries of a page, and queues the pages that they point to for the next level of the walk.
 func (c *pageChecker) checkElements(p *boltPage, ref pageRef) error {
 	low, high := ref.limits()
 	tree := ref.parent.tree
@@ -230,8 +234,9 @@ func (c *pageChecker) checkElements(p *boltPage, ref pageRef) error {
 	return nil
 }
 
-// beginBranch makes space for the children of a branch page. One growing list for a whole level would leave four times
-// its size as garbage.
+// beginBranch prepares to queue the children of a branch page, and returns their parent. It allocates a slice of the
+// exact size for each branch page, because one growing slice for a whole level would leave four times its size as
+// garbage.
 func (c *pageChecker) beginBranch(above *parent, children int64) *parent {
 	c.earlier = append(c.earlier, c.children)
 	c.children = make([]pageRef, 0, children)
@@ -239,7 +244,7 @@ func (c *pageChecker) beginBranch(above *parent, children int64) *parent {
 	return &parent{keys: keys, tree: above.tree, bucket: above.bucket}
 }
 
-// queue claims a page for the next level. Its keys begin at low.
+// queue marks page id as used, and adds it to the next level of the walk. low is the lower limit of the page's keys.
 func (c *pageChecker) queue(id uint64, above *parent, low []byte) error {
 	at := len(above.keys)
 	above.keys = append(above.keys, low...)
@@ -247,12 +252,14 @@ func (c *pageChecker) queue(id uint64, above *parent, low []byte) error {
 	return c.claim(id)
 }
 
-// limitLastChild ends the keys of the page queued last at high, which must be appended to its parent's keys next.
+// limitLastChild makes high the exclusive upper limit of the keys of the most recently queued page. It stores only the
+// length of high, so high must be the next key that the caller appends to parent.keys.
 func (c *pageChecker) limitLastChild(high []byte) {
 	c.children[len(c.children)-1].highSize = uint32(len(high))
 }
 
-// passRecord adds a record to its bucket's sum, and hands over one of the key bucket.
+// passRecord adds a record's checksum to the sum of its bucket. If the record is in the key bucket, passRecord also
+// passes it to c.record.
 func (c *pageChecker) passRecord(p *boltPage, e boltElement, bucket int) error {
 	value, err := c.valueOf(p, e)
 	if err != nil {
@@ -280,7 +287,7 @@ func (c *pageChecker) passRecord(p *boltPage, e boltElement, bucket int) error {
 	return nil
 }
 
-// valueOf returns an element's value, which is valid until the next call.
+// valueOf returns the value of a leaf element. The slice is valid only until the next call of valueOf.
 func (c *pageChecker) valueOf(p *boltPage, e boltElement) ([]byte, error) {
 	if end := e.valueAt + e.valueSize; end <= int64(len(p.head)) {
 		return p.head[e.valueAt:end], nil
@@ -292,7 +299,9 @@ func (c *pageChecker) valueOf(p *boltPage, e boltElement) ([]byte, error) {
 	return c.value, nil
 }
 
-// checkBucket checks a bucket: its value names a root page, or contains a leaf page.
+// checkBucket checks an element of the root tree, which describes a bucket. If the element's value points to the
+// bucket's root page, checkBucket queues that page. Otherwise the value contains an inline leaf page, which is checked
+// at once.
 func (c *pageChecker) checkBucket(p *boltPage, e boltElement) error {
 	top := &parent{tree: otherTree, bucket: bucketNumber(proto.Bucket(e.key))}
 	if top.bucket == keyBucket {

@@ -13,56 +13,60 @@ import (
 )
 
 const (
-	// walkWorkers is how many goroutines read and check pages. It is also the depth of the disk's queue, which is why it
-	// does not follow the number of cores.
+	// walkWorkers is the number of goroutines that read and check pages. It also sets how many reads are queued at the
+	// disk, so it does not depend on the number of cores.
 	walkWorkers = 8
-	// spanBytesMax is the part of the file that a worker reads with one call.
+	// spanBytesMax limits how much of the file a worker reads with one call.
 	spanBytesMax = 1 << 20
-	// gapBytesMax is the longest distance between two wanted pages that is read through rather than skipped. What lies
-	// between two leaves is mostly the overflow of the first, which is needed too.
+	// gapBytesMax is the largest distance between two needed pages for which a worker also reads the bytes in between,
+	// instead of skipping them. The bytes between two leaves are mostly overflow pages of the first leaf, which the worker
+	// needs anyway.
 	gapBytesMax = 128 << 10
 )
 
-// Records receives the records of the key bucket while the pages are checked, so that nobody has to read them again.
+// Records receives the records of the key bucket while the pages are checked, which saves reading the file twice.
 type Records interface {
-	// Part is called once per worker, never concurrently. The worker passes its share of the records to the result, in
-	// no particular order. The slices are valid only during the call. offset is where the value lies in the file.
+	// Part returns the function to which one worker passes its share of the records, in no particular order. Part is
+	// called once per worker, and never concurrently. key and value are valid only until that function returns. offset is
+	// the position of the value in the file.
 	Part() func(key, value []byte, offset int64)
 }
 
-// walk visits all reachable pages of a file, one level of the tree at a time. Each level is read in the order of the
-// file and not of the keys: once bbolt has reused freed pages the two are unrelated, and a depth-first walk of a
-// database that is not cached would cost one disk seek per page.
+// walk checks all reachable pages of a bbolt file, one level of the tree at a time. It reads the pages of each level in
+// file order instead of key order. Once bbolt has reused freed pages, the two orders are unrelated, so a depth-first
+// walk of a database that is not cached would cost one disk seek per page.
 type walk struct {
 	checkOptions
-	file    *os.File // nil for the image of a view
+	file    *os.File // nil if the walk reads a view of an open database (see view.Image)
 	pages   io.ReaderAt
 	meta    boltMeta
-	records Records         // nil if nobody wants them
-	used    []atomic.Uint64 // one bit per page
-	listed  []uint64        // one bit per page that a stored freelist names; nil without such a list
+	records Records         // receives the key bucket's records; may be nil
+	used    []atomic.Uint64 // one bit per page, set by claim
+	listed  []uint64        // one bit per page, set if the page is on the stored freelist; nil without a freelist
 	workers []*pageChecker
 
 	workersMax int
 	buckets    [bucketCount]storedBucket
-	index      uint64 // the applied index
-	// observe, if set, gets every record, from several goroutines.
+	index      uint64 // the applied raft index that is stored in the database
+	// observe, if set, is called for every record. Several goroutines call it concurrently.
 	observe    func(record)
-	sealBroken bool // the pages are sound, but the records are not those that were sealed
+	sealBroken bool // the page structure is intact, but the records do not match the stored checksum (the seal)
 }
 
-// checkPages verifies the checksums and the page structure of a bbolt file. bbolt's own check trusts the offsets
-// in the mapped pages and runs in a goroutine of its own, where a damaged page would crash the process.
-// One valid meta page is enough, because a crash may tear the other.
+// checkPages verifies the checksums and the page structure of a bbolt file. One valid meta page is enough, because a
+// crash may leave the other half written.
+//
+// bbolt's own check is not usable for this. It trusts the offsets in the mapped pages and runs in its own goroutine, so
+// a corrupt page would crash the process.
 func checkPages(f *os.File, records Records) (*walk, error) {
 	return checkFile(f, records, checkOptions{})
 }
 
-// checkOptions are what a member's start adds to a check.
+// checkOptions are optional additions to the check of a file. A starting member uses all of them.
 type checkOptions struct {
-	keepChecksums bool    // of the key bucket's records, for the manifest
-	evidence      string  // of an earlier finding
-	mapping       uintptr // if not 0, a mapping of the file in which to populate what has been read
+	keepChecksums bool    // keep the checksum of each record of the key bucket, for the manifest
+	evidence      string  // describes corruption that was found earlier and must be gone; see parseEvidence
+	mapping       uintptr // if not 0, the address of a memory mapping of the file; see keepCached
 }
 
 // checkFile is checkPages with options.
@@ -80,7 +84,7 @@ func checkFile(f *os.File, records Records, options checkOptions) (*walk, error)
 	return w, w.checkKnowing(parseEvidence(options.evidence))
 }
 
-// walkOf prepares a walk over the last commit in the bytes of a file.
+// walkOf prepares a walk over the newest commit of a bbolt file, whose size bytes are read from pages.
 func walkOf(pages io.ReaderAt, size int64, records Records) (*walk, error) {
 	meta, valid, err := newestBoltMeta(pages, size)
 	if err != nil {
@@ -113,7 +117,7 @@ func (w *walk) checkAll() error {
 	return w.checkSeal()
 }
 
-// chooser selects the pages of a level that a walk reads.
+// chooser selects which pages of one level of the tree a walk checks.
 type chooser func(level []pageRef) ([]pageRef, error)
 
 func chooseAll(level []pageRef) ([]pageRef, error) { return level, nil }
@@ -139,7 +143,8 @@ func (w *walk) run(choose chooser) error {
 	return nil
 }
 
-// reachedKeyLeaves reports whether a level holds the leaves of the key bucket, which all have the same depth.
+// reachedKeyLeaves reports whether level contains the leaves of the key bucket. Those leaves all have the same depth,
+// so reading one page header is enough.
 func (w *walk) reachedKeyLeaves(level []pageRef) (bool, error) {
 	i := slices.IndexFunc(level, pageRef.inKeyBucket)
 	if i < 0 {
@@ -150,7 +155,8 @@ func (w *walk) reachedKeyLeaves(level []pageRef) (bool, error) {
 	return err == nil && p.kind() == boltLeafPage, err
 }
 
-// claim records the one permitted use of a page.
+// claim marks a page as used. It returns a corruption error if the page is a meta page, lies outside the file, or is
+// already marked, because a valid file refers to each page only once.
 func (w *walk) claim(id uint64) error {
 	if id < 2 || id >= w.meta.pages {
 		return damagedPage(id, "is outside the file")
@@ -163,8 +169,8 @@ func (w *walk) claim(id uint64) error {
 
 func (w *walk) isFree(id uint64) bool { return w.used[id/64].Load()&(1<<(id%64)) == 0 }
 
-// hasContent reports whether a page is a meta page, or belongs to a tree or to the stored freelist itself. The pages
-// that this list names are claimed too, but have no content.
+// hasContent reports whether a page is a meta page, belongs to a tree, or stores the freelist. It returns false for the
+// free pages on the stored freelist, although checkFreelist marks those as used too.
 func (w *walk) hasContent(id uint64) bool {
 	listed := w.listed != nil && w.listed[id/64]&(1<<(id%64)) != 0
 	return id < 2 || !w.isFree(id) && !listed
@@ -172,14 +178,14 @@ func (w *walk) hasContent(id uint64) bool {
 
 func comparePages(a, b pageRef) int { return cmp.Compare(a.id, b.id) }
 
-// span is a part of the file that is read at once, and the pages that begin in it.
+// span is a range of the file that a worker reads with one call. refs are the pages to check that begin in the range.
 type span struct {
 	refs []pageRef
-	end  uint64 // the first page that is not read
+	end  uint64 // the ID of the first page after the range
 	err  error
 }
 
-// spans sorts the pages of a level and groups them.
+// spans sorts the pages of a level by ID, and groups nearby pages into spans.
 func (w *walk) spans(level []pageRef) (spans []span) {
 	slices.SortFunc(level, comparePages)
 	spanPages, gapPages := uint64(spanBytesMax/w.meta.pageSize), uint64(gapBytesMax/w.meta.pageSize)
@@ -198,7 +204,8 @@ func (w *walk) spans(level []pageRef) (spans []span) {
 	return spans
 }
 
-// checkLevel checks the pages of one level and returns their children. Of several damaged pages it names the first.
+// checkLevel checks the pages of one level in parallel, and returns their children. If several pages are corrupt, the
+// error is for the page that comes first in the file.
 func (w *walk) checkLevel(level []pageRef) (children []pageRef, err error) {
 	spans := w.spans(level)
 	workers := min(w.workersMax, len(spans))
