@@ -13,23 +13,25 @@ import (
 )
 
 const (
-	// extentsAtOnce is how many records writeRecords gets, and touchedBytesMax how much of each it loads in advance. The
-	// processor notices a longer read by itself.
+	// extentsAtOnce is the number of records that writeRecords gets per call. touchedBytesMax limits how many bytes of
+	// each record writeRecords loads into the CPU cache in advance. The CPU prefetches the rest of a longer record by
+	// itself.
 	extentsAtOnce   = 256
 	touchedBytesMax = 512
 	cacheLineBytes  = 64
-	// hashBufferBytes lets SHA-256 take many small records in one call.
+	// hashBufferBytes is the size of the buffer in front of SHA-256, which lets it hash many small records in one call.
 	hashBufferBytes = 128 << 10
 )
 
-// hashContent returns a hash of what a restore keeps of a database: the revision, the keys that exist at that revision,
-// the leases' IDs, the alarms and the state of authentication.
+// hashContent returns a hash of the state that a restore preserves: the revision, the keys that exist at that revision,
+// the lease IDs, the alarms, and the state of authentication.
 //
-// Snapshots that different members took of one state have the same hash. So it leaves out the history, which members
-// compact at their own pace, the time that leases have left, and the position in the log.
+// Snapshots that different members took of the same state must have the same hash. So the hash omits the old revisions
+// of keys, which members compact at their own pace. It also omits the remaining time of leases, and the position in the
+// raft log.
 //
-// The IDs of a restored cluster follow from it. If it changes, members that two releases have restored from one file
-// no longer form a cluster.
+// The member and cluster IDs of a restored cluster are derived from this hash, so its computation must not change.
+// Otherwise, two members that were restored from the same file by different releases could not form a cluster.
 func hashContent(view dbfile.FileView, keys *keyInspector) ([]byte, error) {
 	r := &Buckets{View: view}
 	if err := r.Read(); err != nil {
@@ -60,16 +62,18 @@ func hashContent(view dbfile.FileView, keys *keyInspector) ([]byte, error) {
 	return sum.Sum(nil), err
 }
 
-// extent is where the value of a record lies in the file. The hash takes the records in the order of their keys, and
-// looking each up by its revision would cost more than all the rest of a restore.
+// extent is the position and size of a record's value in the database file. hashContent needs the records in the order
+// of their keys, and reads them through their extents. Looking up each record by its revision would take longer than
+// all the rest of a restore.
 type extent struct{ offset, size int64 }
 
-// storeIn passes an extent through the sort in two fields of a record, which neither the order nor the hash depends on.
+// storeIn stores e in the Lease and Number fields of r, so that e stays with the record while the records are sorted.
+// Overwriting those fields is safe, because neither the sort order nor the hash uses them.
 func (e extent) storeIn(r *KeyRecord) { r.Lease, r.Number = proto.LeaseID(e.offset), e.size }
 
 func extentOf(r *KeyRecord) extent { return extent{offset: int64(r.Lease), size: r.Number} }
 
-// writeLiveKeys writes the newest record of each key that exists.
+// writeLiveKeys writes the newest record of each key to w, in key order. It skips keys that have been deleted.
 func writeLiveKeys(w *bufio.Writer, file []byte, runs []*sortedRun) {
 	var (
 		key    []byte
@@ -85,7 +89,7 @@ func writeLiveKeys(w *bufio.Writer, file []byte, runs []*sortedRun) {
 			key = append(key[:0], r.Key...)
 		}
 		newest = extentOf(r)
-		exists = !r.Tombstone && len(r.Key) > 0 // the empty key is the mark of an earlier bump
+		exists = !r.Tombstone && len(r.Key) > 0 // a record without a key was left by an earlier revision bump
 		if len(live) == extentsAtOnce {
 			writeRecords(w, file, live)
 			live = live[:0]
@@ -97,8 +101,9 @@ func writeLiveKeys(w *bufio.Writer, file []byte, runs []*sortedRun) {
 	writeRecords(w, file, live)
 }
 
-// writeRecords first touches all records in one short loop. They lie all over the file, and this way the processor
-// waits for many of them at the same time. With small records, that saves two thirds of this function's time.
+// writeRecords writes the size and the bytes of each record to w. The records are scattered over the file, so it first
+// touches all of them in one tight loop, which lets the CPU wait for many cache misses at once. With small records,
+// that saves two thirds of this function's time.
 func writeRecords(w *bufio.Writer, file []byte, records []extent) {
 	var touched byte
 	for _, e := range records {

@@ -11,8 +11,9 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// KeyRecord is what the index wants of a record of the key bucket. An empty value, which etcdutl's --bump-revision
-// leaves, counts as a value of the empty key, which no request can name.
+// KeyRecord holds the fields of a record in the key bucket that the in-memory key index needs. etcdutl's
+// --bump-revision leaves a record with an empty value. Such a record is treated as a version of the empty key, which no
+// request can refer to.
 type KeyRecord struct {
 	Version   proto.Version
 	Tombstone bool
@@ -22,8 +23,8 @@ type KeyRecord struct {
 	Lease     proto.LeaseID
 }
 
-// parseKeyRecord reads a record of the key bucket; ok is false when its key or value cannot be decoded. The key of the
-// result is a part of value.
+// parseKeyRecord decodes a record of the key bucket. ok is false if key or value cannot be decoded. r.Key points into
+// value, and is not a copy.
 func parseKeyRecord(key, value []byte) (r KeyRecord, ok bool) {
 	if r.Version, r.Tombstone, ok = schema.ParseVersionKey(key); !ok {
 		return r, false
@@ -33,20 +34,21 @@ func parseKeyRecord(key, value []byte) (r KeyRecord, ok bool) {
 	return r, whole
 }
 
-// keyLoader collects what the index needs of the key bucket, from several goroutines and in any order. It implements
-// boltfile.Loader.
+// keyLoader collects the records of the key bucket from which the in-memory key index is built. It receives them from
+// several goroutines, in any order. It implements boltfile.Loader.
 type keyLoader struct {
 	parts []*loadedKeys
 	pile  *runPile
 }
 
-// loadedKeys is what one goroutine collected.
+// loadedKeys holds the records that one goroutine has collected, and its first error.
 type loadedKeys struct {
 	sorter recordSorter
 	err    error
 }
 
-// NewLoader returns the boltfile.Loader that spares EachKeyRecord from reading the key bucket.
+// NewLoader returns a boltfile.Loader that collects the key bucket's records while the file is checked. Pass it to
+// EachKeyRecord, which then does not have to read the bucket again.
 func NewLoader() boltfile.Loader { return &keyLoader{pile: newRunPile()} }
 
 // Part implements boltfile.Records.
@@ -65,12 +67,13 @@ func (k *keyLoader) Part() func(key, value []byte, offset int64) {
 	}
 }
 
-// Accepts implements boltfile.Loader. It is false if a start is going to report damage.
+// Accepts implements boltfile.Loader. It returns false if a record cannot be read or decoded, because the member's
+// start will then report corruption.
 func (k *keyLoader) Accepts(view dbfile.FileView) bool {
 	return k.damage() == nil && (&Buckets{View: view}).Read() == nil
 }
 
-// damage names a record that is not a revision, if there is one.
+// damage returns an error if one of the collected records could not be decoded as a revision of a key.
 func (k *keyLoader) damage() error {
 	for _, part := range k.parts {
 		if part.err != nil {
@@ -80,7 +83,7 @@ func (k *keyLoader) damage() error {
 	return nil
 }
 
-// takeRuns returns all records, and leaves the loader empty.
+// takeRuns returns all collected records as sorted runs, and leaves the loader empty.
 func (k *keyLoader) takeRuns() (runs []*sortedRun) {
 	var sorting sync.WaitGroup
 	for _, part := range k.parts {
@@ -93,8 +96,9 @@ func (k *keyLoader) takeRuns() (runs []*sortedRun) {
 	return runs
 }
 
-// EachKeyRecord passes the records of the key bucket to f, by key and then by version. A record is valid only during
-// the call. loaded, if it is from NewLoader, has them already; otherwise they are read from the view.
+// EachKeyRecord calls f for each record of the key bucket, ordered by key and then by version. A record is valid only
+// until f returns. If loaded comes from NewLoader, the records that it has collected are used. Otherwise the records
+// are read from view.
 func EachKeyRecord(view dbfile.FileView, loaded boltfile.Loader, f func(*KeyRecord)) error {
 	keys, ok := loaded.(*keyLoader)
 	if !ok {

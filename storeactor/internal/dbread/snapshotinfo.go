@@ -15,20 +15,24 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// SnapshotInfo is what a database says about itself.
+// SnapshotInfo is the metadata stored in a database: its position in the raft log, its membership, and whether
+// authentication is on.
 type SnapshotInfo struct {
-	// Index and Term identify the last entry that it includes.
+	// Index and Term identify the last raft entry that was applied to the database.
 	Index proto.Index
 	Term  proto.Term
-	// Membership is the membership as of Index. The database has no cluster ID, so InspectSnapshot leaves that 0.
+	// Membership is the membership as of Index. A database stores no cluster ID, so InspectSnapshot leaves that ID 0.
 	Membership *proto.Membership
 	// AuthEnabled reports whether authentication is on.
 	AuthEnabled bool
 }
 
-// InspectSnapshot checks a database received from a peer, without changing it. It returns ErrFileDamaged if the file is
-// truncated, its pages do not form a valid tree, or a record cannot be decoded or does not match its checksum.
-// A database from etcd has no checksums, so a changed byte inside a client's key or value goes unnoticed there.
+// InspectSnapshot checks a database received from a peer, without changing it. It returns an error that wraps
+// dbfile.ErrDamaged if the file is truncated, its pages do not form a valid tree, or a record cannot be decoded or does
+// not match its checksum.
+//
+// A database written by etcd has no checksums. In such a database, a changed byte inside a client's key or value goes
+// unnoticed.
 func InspectSnapshot(path string) (SnapshotInfo, error) {
 	info, err := inspectSnapshot(path)
 	if err != nil {
@@ -64,11 +68,11 @@ func inspectSnapshot(path string) (info SnapshotInfo, err error) {
 // keyInspector checks the records of the key bucket. It implements boltfile.Records.
 type keyInspector struct {
 	parts []*inspectedKeys
-	// pile, if it is not nil, gets the sorted records for hashContent. Otherwise no record is kept.
+	// pile, if not nil, collects the records in sorted runs for hashContent. If pile is nil, no records are kept.
 	pile *runPile
 }
 
-// inspectedKeys is what one goroutine found.
+// inspectedKeys holds one goroutine's share of the results of a keyInspector.
 type inspectedKeys struct {
 	revision proto.Revision
 	err      error
@@ -92,7 +96,7 @@ func (k *keyInspector) Part() func(key, value []byte, offset int64) {
 	}
 }
 
-// result returns the highest revision, or names a damaged record.
+// result returns the highest revision in the key bucket, and an error if a record could not be decoded.
 func (k *keyInspector) result() (revision proto.Revision, err error) {
 	for _, part := range k.parts {
 		revision, err = max(revision, part.revision), cmp.Or(err, part.err)
@@ -100,7 +104,7 @@ func (k *keyInspector) result() (revision proto.Revision, err error) {
 	return revision, err
 }
 
-// ReadSnapshotInfo reads what a database says about itself.
+// ReadSnapshotInfo reads a database's position in the raft log, its membership, and whether authentication is on.
 func ReadSnapshotInfo(view dbfile.FileView) (SnapshotInfo, error) {
 	r := &Buckets{View: view}
 	for _, read := range []func() error{r.readMeta, r.readMembers, r.readCluster, r.readAuth} {
@@ -114,38 +118,44 @@ func ReadSnapshotInfo(view dbfile.FileView) (SnapshotInfo, error) {
 // DatabaseInfo describes a database that passed its checks.
 type DatabaseInfo struct {
 	SnapshotInfo
-	// Revision is the revision at which a member would start.
+	// Revision is the revision at which a member would start with this database.
 	Revision proto.Revision
 	Leases   int
 	Alarms   []codec.Alarm
-	// RestoreFloor is the least revision at which a restore should start, or 0.
+	// RestoreFloor is the lowest revision at which a cluster restored from this database should start, or 0 if the
+	// database stores no such limit.
 	RestoreFloor proto.Revision
-	// Verified reports that checksums cover all records. It is false if another program wrote last.
+	// Verified reports that the checksum stored in the database matches all its records. It is false if another program,
+	// such as etcd, was the last to change the records.
 	Verified bool
 	// TornHeader reports that one of the two meta pages is invalid, as after a crash during a commit.
 	TornHeader bool
-	// ConfState is the confState record, nil if there is none. It can be another cluster's: Membership is what counts.
+	// ConfState is the stored confState record, or nil if there is none. The record may stem from another cluster, so use
+	// Membership to find the members.
 	ConfState *raftpb.ConfState
 	// AuthRecords are the records of the three auth buckets.
 	AuthRecords []proto.BucketWrite
 }
 
-// InspectDatabase checks f and closes it. evidence is that of an earlier finding, or "".
+// InspectDatabase checks the database in f, and closes f. evidence is the Evidence of a proto.Finding, the record of
+// corruption found earlier in this database, or "". The check fails as long as that corruption may still be present.
 func InspectDatabase(f *os.File, evidence string) (DatabaseInfo, error) {
 	db, err := inspectDatabase(f, evidence, &keyInspector{})
 	return db.DatabaseInfo, err
 }
 
-// Inspected is a database that has passed its checks, with what a restore needs so as not to read it again.
+// Inspected describes a database that has passed its checks. It includes the results that a restore needs, so that the
+// restore does not have to read the whole file again.
 type Inspected struct {
 	DatabaseInfo
-	// ContentHash is the result of hashContent, or nil if nobody has asked for it.
+	// ContentHash is the result of hashContent. It is nil unless InspectForRestore was called with withHash.
 	ContentHash []byte
-	// Condition is for boltfile.RewriteInspected.
+	// Condition is the result of the page check, which boltfile.RewriteInspected takes as an argument.
 	Condition boltfile.Condition
 }
 
-// InspectForRestore is InspectDatabase for the copy of a backup. With withHash, the same walk also hashes the content.
+// InspectForRestore is like InspectDatabase, for the copy of a backup that is being restored. If withHash is true, it
+// also computes ContentHash, from records that it collects during the same pass over the file.
 func InspectForRestore(f *os.File, withHash bool) (Inspected, error) {
 	var keys keyInspector
 	if withHash {
@@ -168,7 +178,7 @@ func inspectDatabase(f *os.File, evidence string, keys *keyInspector) (db Inspec
 	return db, dbfile.WithFinding(f.Name(), err)
 }
 
-// InspectView is InspectDatabase for the commit that a view of an open database sees.
+// InspectView is like InspectDatabase, but checks an open database, as of the commit that view sees.
 func InspectView(view dbfile.FileView) (DatabaseInfo, error) {
 	var keys keyInspector
 	if err := boltfile.InspectView(view, &keys); err != nil {
