@@ -38,7 +38,7 @@ func (m *metered) List(ctx context.Context, r objectstore.Range, visit func(obje
 	})
 }
 
-// docs/backup.md states these numbers per month.
+// docs/object-stores.md states these numbers per month.
 func TestActor_RequestsOfThreeBusyMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, h := &metered{Store: &storetest.Memory{}}, newHistory(1)

@@ -11,7 +11,7 @@ import (
 // Section is the two lines of a file between which a table lives, so that text around it stays.
 type Section struct{ Begin, End string }
 
-// The sections of the speed table of one member, and of the scenarios a to h.
+// The sections of the speed table of one member, and of the scenarios that are named by a letter.
 var (
 	SpeedSection = Section{
 		"<!-- begin: written by integration/bench -->", "<!-- end: written by integration/bench -->",

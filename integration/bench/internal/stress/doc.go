@@ -1,2 +1,2 @@
-// Package stress has the scenarios a to h, which measure one member under a heavy task.
+// Package stress has the scenarios that are named by a letter, which measure one member under a heavy task.
 package stress
