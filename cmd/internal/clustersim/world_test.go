@@ -57,6 +57,8 @@ type world struct {
 	restoredSince bool
 	// secondBootstrap is the process in which such a founder has founded its cluster again.
 	secondBootstrap *process
+	// seed is the number from which the whole run follows.
+	seed uint64
 	// crashes is nil unless the run is about the crashes of a single member.
 	crashes *crashRun
 	// roundTrip, less jitter, is added to the latency until slowNetworkUntil.
@@ -198,6 +200,7 @@ func (w *world) addMember(joiner bool) *member {
 // configure draws the flags and the hardware. Logs are short, so that a member that falls behind needs the WAL
 // or a snapshot.
 func (w *world) configure(seed uint64) {
+	w.seed = seed
 	w.latency, w.syncTime, w.glitchOdds = w.upTo(15*time.Millisecond), w.upTo(15*time.Millisecond), 15<<w.random.IntN(6)
 	w.cfg = node.Default()
 	c := &w.cfg
