@@ -118,7 +118,11 @@ func (a *raftActor) checkHeartbeat(now time.Time, ticks int) {
 }
 
 // ReportDown tells raft that all connections to a member have ended, and that the member refuses new connections. If
-// that member is the leader, an election begins at once.
+// that member is the leader, an election normally begins at once. In these cases, the election timeout applies instead:
+//
+//   - Config.NoFastFailover or Config.NoPreVote is set.
+//   - An earlier report has begun an election within the last raftcore.FailoverPauseElections election timeouts.
+//   - The report is dropped because raft's mailbox is too full.
 //
 // A transport must call ReportDown only after the last Receive from that member, and only for a member that runs
 // troupe. If the report is wrong, an etcd leader would go on renewing leases that the new leader lets expire.

@@ -57,8 +57,12 @@ type queuedWatch struct {
 // watch to catch up, and etcd would have given up the order at that backlog too.
 func (s *Stream) merges() bool { return len(s.watches) > 1 && !s.joining }
 
-// noteComplete raises order.complete to the revision up to which all the stream's rings are filled. It must run before
-// Reader.Ready, so that Ready reports every watch with an event up to that revision.
+// noteComplete raises order.complete to the revision up to which all events for the stream's watches have arrived in
+// their rings. A ring is the buffer from which a watch reads its events. Different actors append to the rings, so one
+// ring can be behind another.
+//
+// noteComplete must run before Reader.Ready, which lists the watches that have new events to read. Otherwise an event
+// up to order.complete could arrive between the two calls, and its watch would be missing from that list.
 func (s *Stream) noteComplete(passedProgress bool) {
 	o := &s.order
 	if b := o.barrier; b != nil && b.passed() {

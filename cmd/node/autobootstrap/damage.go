@@ -14,9 +14,13 @@ import (
 //     files may then hold the only copy of a write, and a new or restored cluster would lose that write.
 //   - The damaged member joins only the cluster that its files came from. Only that cluster is sure to have all the
 //     data that the files held.
-//   - The damaged member stays out if an operator has removed it, just as a healthy member would. Two kinds of removal
-//     do not keep it out. One is the removal that the member has itself requested in order to be replaced. The other is
-//     a removal by --force-new-cluster, which removes all other members only to regain a quorum.
+//   - The damaged member stays out if an operator has removed it, just as a healthy member would.
+//
+// A damaged member that has been removed still joins again in these cases:
+//
+//   - The member may itself have requested the removal, in order to be replaced.
+//   - The member was removed by --force-new-cluster, which removes all other members only to regain a quorum.
+//   - A member with the same peer URL has been added to the cluster since the removal.
 
 // Origin identifies the cluster that a member's damaged files come from. It contains the cluster ID if that could still
 // be read, and otherwise the IDs of the cluster's members.

@@ -89,9 +89,12 @@ const (
 	// that may exceed that limit.
 	ApplyInboxBytesMax = 1 << 30
 
-	// LogEntriesSlackMin is how many surplus entries the in-memory log accumulates before it is truncated. Surplus entries
-	// are those beyond the entries that are kept for slow followers. etcd uses the same value. The value matters because
-	// raft sends a follower whatever entries are in memory, even if a snapshot would be smaller.
+	// LogEntriesSlackMin is how many surplus entries the in-memory log accumulates by default before it is truncated.
+	// Surplus entries are the applied entries beyond those that are kept for slow followers. A log that is configured
+	// to keep more entries gets a larger surplus, and a log that exceeds its limit in bytes is truncated sooner.
+	//
+	// etcd uses the same value. The value matters because raft sends a follower whatever entries are in memory, even if
+	// a snapshot would be smaller.
 	LogEntriesSlackMin = 100
 	// If the log is configured to keep more entries for slow followers than the default, the surplus is that number of
 	// entries divided by LogEntriesSlackPart, but at most LogEntriesSlack.

@@ -146,12 +146,14 @@ func overlapJump(r, next Run) jump {
 	return jump{}
 }
 
-// undoing looks for a jump that cancels jumps[i] to within a tenth of its size. found is true if there is exactly one.
+// undoing looks for the correction of a wrong clock: another jump in the backup's times that cancels jumps[i] to within
+// a tenth of its size. found is true if there is exactly one.
 //
-// Downtime also looks like a jump ahead, and a chance match would make a reader trust a wrong clock. For example, a
-// restart that takes 30 s must not cancel a jump of -30 s. These rules prevent chance matches:
+// Downtime also looks like a jump ahead, and a chance match would make a reader of the backup trust a wrong clock. For
+// example, a restart that takes 30 s must not cancel a jump of -30 s. These rules prevent chance matches:
 //
-//   - A jump counts only if it is a contradiction itself, or lasts at least rareGapMin.
+//   - A jump counts only if downtime cannot explain it (jump.impossible), as when time goes backwards, or if it goes
+//     ahead by at least rareGapMin.
 //   - Two matches count as none.
 //   - The time that has passed since the end of the backup does not count. It keeps growing, so it would cancel every
 //     backward jump at some point.

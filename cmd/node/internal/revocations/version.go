@@ -43,8 +43,15 @@ func (v Version) replaces(earlier Version) bool {
 	return v.Date >= earlier.Date && v.Supersedes(earlier, false)
 }
 
-// follows reports whether a record of the list v can take the place of a record of the list other. That is so if both
-// have the same coverage and v is at least as new, so that v replaces every list that other replaces.
+// follows reports whether the revocation list v is the list other, or a later issue of it. That is the case if all of
+// these conditions hold:
+//
+//   - Both lists cover the same part of the CA's revocations, which means that their Coverage is equal.
+//   - v's date is not before other's.
+//   - Either both lists lack a CRL number, or both have one and v's number is not lower.
+//
+// v then replaces every list that other replaces. So once raft has replicated a Record that describes v, the cluster
+// needs no Record of other to show which lists are outdated.
 func (v Version) follows(other Version) bool {
 	return v.equals(other.Coverage) && v.Date >= other.Date &&
 		(v.Number == nil) == (other.Number == nil) && (v.Number == nil || v.Number.Cmp(other.Number) >= 0)

@@ -252,9 +252,15 @@ func (m *mirror) pollDestination(ctx context.Context) error {
 	return m.recognize(found)
 }
 
-// loadCheckpoint reads the checkpoint, and rebuilds the mirror's memory from it. If the checkpoint has not changed, the
-// gaps and proven revisions in memory are kept, because a checkpoint has space for only some of them. If the stored
-// value is not a valid checkpoint, m.saved.Format stays 0.
+// loadCheckpoint reads the checkpoint from the destination, and rebuilds m.memory from it. If the stored value is not a
+// valid checkpoint, m.saved.Format stays 0.
+//
+// A checkpoint has space for only a part of two lists of the destination's revisions. So if the checkpoint has not
+// changed, loadCheckpoint keeps the fuller lists that are already in memory:
+//
+//   - history.gaps, the revisions at which other clients may have written under the prefix. These are kept up to the
+//     checkpoint's revision.
+//   - history.proven, the revisions that are known not to be the ModRevision of another client's key.
 func (m *mirror) loadCheckpoint(ctx context.Context) error {
 	found, err := m.readCheckpoint(ctx)
 	if m.dryRun && errors.Is(err, rpctypes.ErrGRPCPermissionDenied) {

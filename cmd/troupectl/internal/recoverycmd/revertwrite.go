@@ -80,8 +80,13 @@ func (r *reverter) write(ctx context.Context, plan *revertPlan) (revertWrites, e
 	return w.writes, err
 }
 
-// writeBatch writes a batch in one transaction. If some keys make the transaction fail, it retries without those keys.
-// It never retries a transaction that got no response.
+// writeBatch tries to write a batch in one transaction, and handles these failures:
+//
+//   - If keys have changed since the plan, it retries without those keys.
+//   - If the transaction is too large, it splits the batch and writes each half separately.
+//   - If a key's lease has ended, it calls handleEndedLeases and retries the keys that are still pending.
+//
+// writeBatch never retries a transaction that got no response.
 func (w *revertWriter) writeBatch(ctx context.Context, batch []*revertKey) error {
 	leaseRetries := len(batch) + 1 // each key's lease may end at a different time, and so may a replacement lease
 	for ; len(batch) > 0; batch = pending(batch) {
