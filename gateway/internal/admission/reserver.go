@@ -133,6 +133,9 @@ func (g *Gateway) WithGuess(known int, guess int64) int {
 	return known + int(max(min(guess, whole/4, whole/4*3-int64(known)), 0))
 }
 
+// FitsPool reports whether a response of that size would fit now, if no other request or response held any memory.
+func (g *Gateway) FitsPool(bytes int64) bool { return couldFit(bytes, g.pool.forMessages()) }
+
 // ExceedsMemory reports whether a response of the given size would not fit even at the highest capacity that the pool
 // has had under the current memory limit.
 func (g *Gateway) ExceedsMemory(bytes int) bool {

@@ -20,8 +20,8 @@ import (
 //
 // While memory is free, a range reserves only what it has read. The size of the rest is a guess, which is far too high
 // if a few large values come before many small ones. So the guess counts only in a shortage, and is bounded. If a range
-// must start again and its guess exceeds that bound, the rest is measured first. A range that can never fit is then
-// refused after one attempt.
+// must start again, and by the guess would not even fit into an empty pool, the rest is measured first. A range that
+// can never fit is then refused after one attempt.
 const (
 	// pieceBytes is how much of a range is read at a time, before memory is reserved for it.
 	pieceBytes = 1 << 20
@@ -124,7 +124,7 @@ func (s *Server) readPieces(ctx context.Context, q *pb.RangeRequest, out *wire.R
 		if !refused && (done || reserver.Try(planned, bytes)) {
 			continue
 		}
-		if int64(planned-bytes) >= rest {
+		if s.cfg.Admission.FitsPool(int64(bytes) + rest) {
 			return planned, nil
 		}
 		out.Release()
