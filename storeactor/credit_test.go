@@ -2,6 +2,7 @@ package storeactor
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -85,6 +86,13 @@ func TestCredit_ALargeDeletionHoldsBackOnlyOtherLargeRequests(t *testing.T) {
 				t.Errorf("%s after %v: not executed after the commit", name, first)
 			}
 		}
+	}
+}
+
+func TestCredit_CountsADeletionOfFewLongKeysAsLarge(t *testing.T) {
+	s := stageAfter(t, prefixDeletion("a"))
+	if !s.applies(storetest.PutOf(strings.Repeat("x", smallCredit/4), 1)) || s.applies(prefixDeletion("x")) {
+		t.Error("the put must pass, and the deletion of its key must wait")
 	}
 }
 

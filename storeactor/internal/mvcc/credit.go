@@ -91,5 +91,13 @@ func (m *Machine) costsMore(r *pb.InternalRaftRequest, bytes int64) bool {
 		return m.leases.ends.bytes[proto.LeaseID(r.LeaseRevoke.ID)] > bytes
 	}
 	cost, _ := ApplyCostOf(r)
-	return len(cost.keptValues) >= keptValuesMin || cost.deletionBytes(&m.reader, bytes) > bytes
+	// The store asks again in each turn while a batch waits. Counting keys needs no walk, so it decides the clear cases.
+	keys := int64(0)
+	for _, deleted := range cost.deleted {
+		keys += m.living(deleted)
+	}
+	if len(cost.keptValues) >= keptValuesMin || keys*deletionKeyBytes > bytes {
+		return true
+	}
+	return keys > 0 && cost.deletionBytes(&m.reader, bytes) > bytes
 }
