@@ -13,7 +13,7 @@ import (
 //
 // Raising the cluster version locks out programs of older versions, so the decision must not rest on outdated
 // responses. Each poll therefore queries all peers and replaces all earlier responses. The responses also expire after
-// Lifetime, and when the term or the membership changes.
+// Lifetime. Once the cluster has a version, they expire too when the term or the membership changes.
 type Versions struct {
 	Status     func() *proto.RaftStatus
 	Membership func() *proto.Membership
