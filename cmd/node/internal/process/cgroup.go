@@ -156,16 +156,17 @@ func (c *cgroup) readUse(i int) error {
 		c.inherited = rows["hierarchical_memory_limit"]
 	}
 	level := &c.levels[i]
-	// A locked tmpfs file is counted in both the tmpfs row and the locked row, so the two are not added. The rows sock,
-	// kernel_stack, pagetables and slab_unreclaimable exist only in cgroup v2.
+	// A locked tmpfs file is counted twice in memory.stat, as tmpfs and as locked memory, so those two rows are not added.
+	// The rows sock, kernel_stack, pagetables and slab_unreclaimable exist only in cgroup v2.
 	level.pinned = max(rows[c.files.tmpfs], rows[c.files.locked]) + rows["sock"]
 	kernel := rows["kernel_stack"] + rows["pagetables"] + rows["slab_unreclaimable"]
 	level.others = level.pinned + kernel + max(rows[c.files.anonymous]-max(before, after), 0)
 	return nil
 }
 
-// allowance combines the limits and the usage of all levels. It takes pinned memory only from the process's own cgroup,
-// because an ancestor's pinned memory may belong to any process below that ancestor.
+// allowance combines the limits and the usage of the process's cgroup and its ancestors. It takes pinned memory (socket
+// buffers, locked pages and tmpfs files) only from the process's own cgroup, because an ancestor's pinned memory may
+// belong to any process below that ancestor.
 func (c *cgroup) allowance() allowance {
 	var least, left int64 = noLimit, noLimit
 	for i, level := range c.levels {

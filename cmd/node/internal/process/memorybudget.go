@@ -17,9 +17,9 @@ type MemoryBudget struct {
 // BudgetFor returns the size limits of the value cache and the queues for a member with spare bytes of free memory.
 // cmd/node/DESIGN.md has the same table.
 //
-// The limits reserve no memory, because MemoryPool measures what the queues really hold. Each limit is capped at the
-// size beyond which the member would not get faster. No limit rejects a request merely because that one request is
-// large.
+// The limits reserve no memory, because MemoryPool measures what the queues really hold. Each queue's limit is capped
+// at the size beyond which the member would not get faster. No limit rejects a request merely because that one request
+// is large.
 func BudgetFor(spare int64) MemoryBudget {
 	part := func(divisor, leastMiB, mostMiB int64) int64 {
 		return min(max(spare/divisor, leastMiB<<20), mostMiB<<20)

@@ -12,9 +12,9 @@ const (
 const availableMin = 32 << 20
 
 const (
-	// stateHeadroom is the memory that keys, leases and watches must leave free, in addition to the share for garbage. It
-	// is needed for client calls, for the deletions that free memory again, and for growth that only the next garbage
-	// collection will measure.
+	// stateHeadroom is the memory that keys, leases and watches must leave free, in addition to the share of the limit
+	// that is kept free for uncollected garbage (see garbageDivisor). It is needed for client calls, for the deletions
+	// that free memory again, and for growth that only the next garbage collection will measure.
 	stateHeadroom = 16 << 20
 	// stateMaxMin is the lowest value of MemoryLimit.stateMax. Queues count as the member's own memory, so without this
 	// minimum, full queues alone would exceed stateMax in a tiny container.
@@ -40,9 +40,9 @@ type MemoryLimit struct {
 	// memory caches may borrow. source names where the limit comes from.
 	steering int64
 	source   string
-	// enforced is the hard limit: the share of available that the process may use. Clients are rejected only because of
-	// this limit. It ignores GOMEMLIMIT, because exceeding that does not get the process killed. It also ignores other
-	// processes, because they may shrink or be swapped out.
+	// enforced is the hard limit: the share of the container's or machine's memory (the field available) that the process
+	// may use. Clients are rejected only because of this limit. It ignores GOMEMLIMIT, because exceeding that does not get
+	// the process killed. It also ignores other processes, because they may shrink or be swapped out.
 	enforced int64
 	// capacityMax is the upper bound of the memory that clients may hold, even if the container holds nothing else.
 	capacityMax int64
@@ -81,9 +81,9 @@ func (f memoryFacts) limit() MemoryLimit {
 	if f.shared { // the host program's heap cannot be measured separately from the member's
 		l.stateMax = noLimit
 	}
-	// The soft limit shrinks when other processes in the cgroup grow, but stays a quarter above the live memory. With
-	// swap, another process could otherwise take all that the member gives up, and a member without space for garbage
-	// would do nothing but collect.
+	// The soft limit shrinks when other processes in the cgroup grow, but they cannot push it below the live memory plus a
+	// quarter. With swap, another process could otherwise take all that the member gives up, and a member without space
+	// for garbage would do nothing but collect.
 	l.steering = min(max(usable(l.unshared), f.live+f.live/4, availableMin), l.enforced)
 	if f.goLimit <= l.steering {
 		l.steering = f.goLimit

@@ -66,8 +66,9 @@ type MemoryPool struct {
 	// These fields are from the last garbage collection: its sequence number, the member's own memory, and the size of the
 	// free slots between heap objects.
 	collections, own, gaps int64
-	// These fields are from the last call of sample. held and allocated are the clients' memory, as passed to Capacity.
-	// lent is what the caches hold beyond their guaranteed minimums.
+	// These fields are from the last call of sample. held is the memory that clients hold, and allocated is the part of it
+	// that is already allocated, both as passed to Capacity. lent is what the caches have borrowed beyond their guaranteed
+	// minimums.
 	held, allocated, lent int64
 
 	// state and stateMax are the results of State.
@@ -113,9 +114,10 @@ func (p *MemoryPool) Capacity(held, allocated int64) int64 {
 // CapacityMax implements gateway.Memory.
 func (p *MemoryPool) CapacityMax() int64 { return max(p.limit().capacityMax, capacityMin) }
 
-// State implements gateway.Memory. It returns the member's own memory plus the reserve for deletions, and the limit for
-// that sum. It uses the smaller of the last two measurements of the own memory, because a single measurement can
-// include memory that a flood of requests has just released.
+// State implements gateway.Memory. bytes is the member's own memory, which is all that neither clients nor caches hold,
+// plus the memory that must stay free for deleting keys. bound is the limit for that sum. State uses the smaller of the
+// last two measurements of the own memory, because a single measurement can include memory that a flood of requests has
+// just released.
 func (p *MemoryPool) State() (bytes, bound int64) {
 	return p.state.Load() + p.borrowers.DeletionReserve(), p.stateMax.Load()
 }
@@ -138,8 +140,9 @@ func (p *MemoryPool) sampleAgain() {
 	p.sample(limit, p.held, p.allocated)
 }
 
-// freeBytes returns how much of a limit of the given size remains for clients and borrowers, after subtracting the
-// member's own memory and the space for garbage. The caller holds mu.
+// freeBytes returns how much of a memory limit of the given size remains for clients and caches. It subtracts the
+// member's own memory, such as the key index, and the space that is kept free for uncollected garbage. The caller holds
+// mu.
 func (p *MemoryPool) freeBytes(bytes int64) int64 {
 	return bytes - max(bytes/garbageDivisor, p.gaps) - p.own
 }
@@ -164,8 +167,9 @@ func (p *MemoryPool) sample(limit *MemoryLimit, held, allocated int64) {
 	p.lend(max(p.freeBytes(limit.steering)-held, 0), limit)
 }
 
-// lend distributes spare memory to the caches, in the order of how much clients would miss them: login tokens, watch
-// events, and then cached values. Each cache may borrow what the earlier ones have left.
+// lend sizes the queues by the spare memory, and distributes a part of that memory (see lentShare) to the caches, in
+// the order of how much clients would miss them: login tokens, watch events, and then cached values. Each cache may
+// borrow what the earlier ones have left, but the value cache no more than MemoryBudget.ValueCache.
 func (p *MemoryPool) lend(spare int64, limit *MemoryLimit) {
 	budget := limit.budgetWith(spare)
 	p.borrowers.Queues(budget)
@@ -185,8 +189,9 @@ func (p *MemoryPool) lend(spare int64, limit *MemoryLimit) {
 }
 
 // Remeasure implements gateway.Memory. It forces a garbage collection and measures again, because the last measurement
-// may be minutes old and include memory that has been freed since. Concurrent callers return at once instead of
-// waiting, because in a flood of requests all of them would hold on to their memory during the wait.
+// may be minutes old and include memory that has been freed since. It does nothing if it has forced a collection
+// recently (see remeasurePause). Concurrent callers return at once instead of waiting, because in a flood of requests
+// all of them would hold on to their memory during the wait.
 func (p *MemoryPool) Remeasure() {
 	if !p.collecting.TryLock() {
 		return
