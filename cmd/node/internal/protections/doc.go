@@ -1,6 +1,7 @@
 // Package protections implements the actor that publishes two things through raft: a member's backup settings, and the
 // revocations of client certificates in its --client-crl-file. Every member then uses the safe combination of what all
-// members have published, and reports where that combination differs from its own settings.
+// members have published, such as the longest retention and the revocations of all members. It reports where that
+// combination differs from its own settings.
 //
 // The raft entry with a member's name and client URLs, which the member proposes at each start, already contains its
 // backup settings. The actor proposes everything else, one entry of limited size at a time, and only while the member

@@ -8,11 +8,12 @@ import (
 	"troupe/proto"
 )
 
-// planner chooses the next change to the replicated revocation records that this member should propose.
+// planner chooses the next change to the replicated revocation records that this member should propose. A record holds
+// some of the serial numbers that one certificate revocation list revokes.
 //
 // The time to compute a plan grows with the number of revocations, and publishing a long list takes about a hundred
-// raft entries. So the planner computes a plan once, and keeps it until all its changes are applied. Another member
-// with the same list may propose some of those changes first.
+// raft entries. So the planner computes a plan once, and keeps it until all its changes are applied, a proposal fails,
+// or the member's own lists change. Another member with the same list may propose some of those changes first.
 type planner struct {
 	changes []proto.RevocationChange
 	// lists and records are the inputs from which changes was computed.

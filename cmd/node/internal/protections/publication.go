@@ -32,9 +32,9 @@ func (o Own) Publication(m *proto.Membership) *proto.Publication {
 	return p
 }
 
-// mustPublish reports whether this member must publish its settings. That is so if its settings in m are missing or
-// outdated, or if a member has since requested that all members publish again. A cluster without backups and
-// revocations needs no published settings.
+// mustPublish reports whether this member must publish its backup settings through raft. That is so if its settings in
+// m are missing or outdated, or if a member has since requested that all members publish again. A cluster without
+// backups and revocations needs no published settings.
 func (o Own) mustPublish(m *proto.Membership) bool {
 	stored := m.Settings[o.ID]
 	if stored == nil {
@@ -60,8 +60,9 @@ func lastAsked(m *proto.Membership) (index proto.Index) {
 	return index
 }
 
-// recordToRepeat returns the text of a revocation record that must be published again, because it is older than the
-// last request for that (see lastAsked). It returns "" if there is no such record.
+// recordToRepeat returns the text of a revocation record, a replicated batch of revoked serial numbers, that must be
+// published again. That is so if the record was last published before a member requested that all members publish again
+// (see lastAsked). It returns "" if there is no such record.
 func recordToRepeat(m *proto.Membership) string {
 	asked, records := lastAsked(m), m.Revocations.All()
 	for _, id := range slices.Sorted(maps.Keys(records)) {

@@ -36,16 +36,17 @@ type override struct {
 	flag string
 	// inForce describes the value that applies instead.
 	inForce string
-	// members are the names of the members whose settings cause the override. It is empty for revocations, and for backup
-	// keys that are still in effect although no member is configured with them.
+	// members are the names of the members whose differing settings override this member's flag. It is empty for
+	// revocations, and for backup keys that are still in effect although no member is configured with them.
 	members []string
 	// missing counts the cluster's revocations that the member's --client-crl-file lacks.
 	missing int
 }
 
-// continues reports whether o needs no log line, because the earlier override, which is logged already, covers it. That
-// is so if nothing has changed, or if the file already lacked missingLoggedMax revocations. A long revocation list
-// arrives in about a hundred entries, and one line for each would flood the log.
+// continues reports whether o, a flag that the cluster's settings override, needs no log line because the line for
+// earlier covers it. That is so for the same flag if nothing has changed, or if the member's --client-crl-file already
+// lacked at least missingLoggedMax of the cluster's revocations. A long revocation list arrives in about a hundred
+// entries, and one line for each would flood the log.
 func (o override) continues(earlier override) bool {
 	sameCause := o.inForce == earlier.inForce && slices.Equal(o.members, earlier.members)
 	return o.flag == earlier.flag && (sameCause || o.missing > 0 && earlier.missing >= missingLoggedMax)
