@@ -10,9 +10,10 @@ import (
 	"troupe/cmd/node/internal/datafiles"
 )
 
-// The draft is the repair record under its temporary name, member/repair.tmp. Writing the real record reuses and
-// renames that file. A member writes the draft before it asks the cluster to replace it. So if the draft exists and the
-// member's old ID has been removed from the cluster, the member assumes that its own request caused the removal.
+// The repair record is the file that tracks the steps of a repair. The draft is that record under its temporary name,
+// member/repair.tmp. Writing the real record reuses and renames that file. A member writes the draft before it asks the
+// cluster to replace it. So if the draft exists and the member's old ID has been removed from the cluster, the member
+// assumes that its own request caused the removal.
 
 // probeName is the name of the test file that Draft writes. It ends in .tmp, so that both etcd and troupe ignore the
 // file if a crash leaves it behind.
@@ -21,7 +22,7 @@ const probeName = "probe.tmp"
 func (d Dir) draftPath() string { return d.recordPath() + datafiles.DraftSuffix }
 
 // Draft verifies that the member can write, rename and remove files in every directory that a repair changes. It then
-// writes r as the draft, which is the repair record under a temporary name.
+// writes r, the record that tracks the steps of the repair, under the temporary name member/repair.tmp.
 func (d Dir) Draft(r *Record) error {
 	for _, dir := range []string{config.DataDir(d.Config), config.SnapDirOf(d.Config), config.WalDirOf(d.Config)} {
 		probe := filepath.Join(dir, probeName)
