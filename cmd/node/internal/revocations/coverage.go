@@ -35,9 +35,9 @@ type Coverage struct {
 	Indirect bool `json:"indirect,omitempty"`
 }
 
-// CoverageOf derives the coverage of a revocation list from its extensions. It never fails, because etcd accepts lists
-// with any extension. An unknown critical extension could restrict the list in any way, so it becomes part of the
-// Scope.
+// CoverageOf derives from a revocation list's extensions which part of its CA's revocations the list covers. It never
+// fails, because etcd accepts lists with any extension. An unknown critical extension could restrict the list in any
+// way, so it becomes part of the Scope.
 func CoverageOf(list *x509.RevocationList) (c Coverage) {
 	for _, e := range list.Extensions {
 		switch id := e.Id.String(); id {
@@ -71,9 +71,9 @@ func namesItsIssuer(entry x509.RevocationListEntry) bool {
 	return slices.ContainsFunc(entry.Extensions, isIssuer)
 }
 
-// includes reports whether a newer list with the coverage c must repeat every revocation that an older list with the
-// coverage earlier contains and that is still valid. Only in that case does an entry that is missing from the newer
-// list mean that the CA has canceled the revocation.
+// includes compares which part of a CA's revocations two lists cover: c belongs to the newer list, and earlier to the
+// older. It reports whether the newer list must repeat every revocation of the older list that is still valid. Only
+// then does an entry that is missing from the newer list mean that the CA has canceled the revocation.
 func (c Coverage) includes(earlier Coverage) bool {
 	switch {
 	case c.Scope != earlier.Scope:

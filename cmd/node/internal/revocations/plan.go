@@ -17,8 +17,8 @@ const (
 )
 
 // Plan compares the replicated records with a member's own revocation lists, and returns the next changes that bring
-// the records up to date. It returns no changes if the records are up to date. Call it again after the changes have
-// been applied.
+// the records up to date. Each record names one list, and holds some of the serial numbers that the list revokes. Plan
+// returns no changes if the records are up to date. Call it again after the changes have been applied.
 //
 // Plan returns deletions only when nothing is left to add. So a newer list has a record before any revocation that it
 // cancels is deleted. Members that still have an older list can then see that their list is outdated, and do not add
@@ -49,12 +49,14 @@ func isOutdated(l *List, records []*Record) bool {
 	return slices.ContainsFunc(records, func(r *Record) bool { return r.Signer == l.Signer && r.replaces(l.Version) })
 }
 
-// additions returns the changes that add the serial numbers of the list l that are missing from records. All records
-// must have the same signer as l.
+// additions returns the changes that add the serial numbers of the list l that are missing from records, the replicated
+// batches of revoked serial numbers. Each record names the list that it comes from, and all must have the same signer
+// as l.
 //
-// A list that adds no serial number still gets a record if it replaces a recorded list. Suppose that list 1 revokes a
-// certificate, list 2 cancels that revocation, and list 3 revokes the certificate again. If only list 1 were recorded,
-// a member that has list 2 would delete the revocation and accept the certificate.
+// A list that adds no serial number still gets a record if it replaces a recorded list, unless that same list or a
+// later issue already has a record. Suppose that list 1 revokes a certificate, list 2 cancels that revocation, and list
+// 3 revokes the certificate again. If only list 1 were recorded, a member that has list 2 would delete the revocation
+// and accept the certificate.
 func additions(records []*Record, l *List) (changes []proto.RevocationChange) {
 	missing := missingFrom(records, l)
 	replacesOne := slices.ContainsFunc(records, func(r *Record) bool { return l.replaces(r.Version) })
@@ -100,9 +102,10 @@ func countFitting(serials []string) int {
 	return len(serials)
 }
 
-// mergeSmallRecords returns a change that adds a record of the list l with the given serial numbers. The change also
-// merges older records into the new record, as far as they fit and l still revokes all their serial numbers. Without
-// merging, every list that a CA ever issues would leave a record behind.
+// mergeSmallRecords returns a change that adds a new record, which is a replicated batch of revoked serial numbers, for
+// the revocation list l. The record holds serials. The change also merges into it up to mergedMax records of l or of
+// its earlier issues, as far as they fit and l still revokes all their serial numbers. Without merging, every list that
+// a CA ever issues would leave a record behind.
 func mergeSmallRecords(records []*Record, l *List, serials []string) (change proto.RevocationChange) {
 	lacks := func(serial string) bool { return !l.Has(serial) }
 	for _, r := range records {

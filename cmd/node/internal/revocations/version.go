@@ -15,7 +15,8 @@ type Version struct {
 }
 
 // Supersedes reports whether the list v replaces the list earlier. If so, a revocation that is in earlier but not in v
-// has been canceled by the CA.
+// has been canceled by the CA. The result is false if v is AddsOnly, or if v does not cover all the revocations that
+// earlier covers.
 //
 // The CRL numbers normally decide which list is newer. The dates are used only in these cases:
 //
