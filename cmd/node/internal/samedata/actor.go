@@ -22,8 +22,9 @@ const advice = "That follows when members are restored from different backups, o
 	"founded the cluster again. Either side may hold writes that the other lacks, so keep every data directory, and " +
 	`see "Members that differ" in docs/split.md`
 
-// ErrOldMembers is the error with which a restored member stops if a majority of the voters still runs on the data from
-// before the restore. It does not mean that the member's own files are faulty.
+// ErrOldMembers is the error with which a restored member stops if its data differs from that of a majority of the
+// voters, and at least one of those still runs on the data from before the restore. It does not mean that the member's
+// own files are faulty.
 var ErrOldMembers = errors.New("it was restored from a backup, but they still run on their old data. To keep their " +
 	`data, see "Replace a member" in docs/members.md. To go back to the backup, stop them and restore them too`)
 

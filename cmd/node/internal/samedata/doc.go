@@ -12,10 +12,11 @@
 // that can prove such a difference. Only such a proof counts: a peer that does not respond, has a corrupt database, or
 // runs etcd or an older troupe is not taken to differ. To admit a peer means to let raft exchange messages with it.
 //
-//   - A starting member compares its data with each peer before it admits that peer. A peer that receives the request
-//     compares too, which also covers a peer that was only cut off and has not restarted. Until the member has caught
-//     up, it also compares with peers that are not in its member list.
-//   - A peer that sends raft messages, but does not respond to the comparison, is admitted after an election timeout.
+//   - A member that starts with data, or bootstraps, compares its data with each peer before it admits that peer. A
+//     peer that receives the request compares too, which also covers a peer that was only cut off and has not
+//     restarted. Until the member has caught up, it also compares with peers that are not in its member list.
+//   - A peer that sends raft messages, but does not respond to the comparison, is admitted after an election timeout
+//     plus the time that is allowed for a digest of all keys.
 //   - An agreement with a peer that is behind is not final, because the timelines may diverge at a later revision. So
 //     the member compares again until both have reached the index and the revision of the one that was ahead. It
 //     compares once more before it serves.
@@ -27,9 +28,10 @@
 //     the data from before the restore. The peer counts as different.
 //   - Raft ignores a peer with different data until that peer restarts. The peer is informed of the difference.
 //   - A member whose data differs from that of a majority of the voters stops. Its next start is rejected too, unless
-//     the member was just restored and the majority was not.
+//     that start uses --force-new-cluster, or the member was just restored and the majority was not.
 //   - A member whose data differs from that of fewer voters begins to serve only if a majority agrees with it.
-//   - A sole voter waits briefly for connections from members of a cluster that it may have forgotten (see listen.go).
+//   - A sole voter that other machines can reach waits briefly for connections from members of a cluster that it may
+//     have forgotten (see listen.go).
 //
 // For example, m1 and m2 have bootstrapped the cluster again, and have 40 new keys. m3 returns with 5 old keys, at
 // revision 6. It requests the digest at revision 6 from both, finds the difference, and stops before it has exchanged

@@ -13,8 +13,9 @@ import (
 //	agrees, opaque                       the peer is admitted to raft, and the result is final
 //	differs, predecessor, gone           the peer is shut out of raft
 //
-// A response moves a peer out of the first group, and can move it from the second group to the third or fourth. When a
-// peer restarts, its state returns to unchecked.
+// A response normally moves a peer out of the first group, and can move it from the second group to the third or
+// fourth. An overdue peer that keeps sending messages becomes silent. Just before this member serves, agrees goes back
+// to unproved for one more comparison. When a peer restarts, its state returns to unchecked.
 type state uint8
 
 const (
@@ -70,9 +71,9 @@ type peer struct {
 	asks int
 }
 
-// noteRun records the peer's run ID. If the ID is new, the peer has restarted, so noteRun discards the results for the
-// earlier run and this member compares again. It is not enough that the restarted peer compares: if revisions are
-// compacted, only the side that is behind can prove a difference.
+// noteRun records the peer's run ID, which changes at each of its starts. If the ID has changed, the peer has
+// restarted, so noteRun discards the results for the earlier run and this member compares again. It is not enough that
+// the restarted peer compares: if revisions are compacted, only the side that is behind can prove a difference.
 func (p *peer) noteRun(run string) {
 	if p.run == run {
 		return
@@ -98,9 +99,10 @@ func (p *peer) noteSilence() {
 
 // noteResponse updates the state after a comparison that has found no difference.
 func (p *peer) noteResponse(m compared) {
-	// A client may compact at the newest revision faster than members respond, so a healthy peer's revision could always
-	// be compacted here. To keep such a peer from staying farBehind forever, it counts as caught up once both sides have
-	// applied the index in p.level.
+	// A client may compact at the newest revision faster than members respond, so this member may have compacted a healthy
+	// peer's revision at every comparison. Such a peer would stay in the state farBehind forever, and could not lead. So
+	// it counts as caught up once both sides have applied p.level.applied, the index that the side which was ahead had
+	// reached earlier.
 	caughtUp := p.level.applied != 0 && m.lower >= p.level.applied
 	p.level.applied = cmp.Or(p.level.applied, m.higher.applied)
 	p.level.revision = cmp.Or(p.level.revision, m.higher.revision)

@@ -20,16 +20,17 @@ const (
 	peersMax = 256
 )
 
-// meet starts to track the peer id if it is unknown and this member is still catching up. The new record has no peer
-// URLs, so Config.Ask gets them from the transport.
+// meet starts to track the peer id so that its data gets compared, if the peer is unknown, this member is still
+// catching up, and fewer than peersMax peers are tracked. The new entry in c.peers has no peer URLs, so Config.Ask gets
+// them from the transport.
 func (c *core) meet(id proto.MemberID) {
 	if c.phase == catchingUp && id != anyStranger && len(c.peers) < peersMax {
 		c.addPeers([]proto.Member{{ID: id}}, unchecked)
 	}
 }
 
-// forgetStrangers stops tracking the peers that are not in the member list, unless they are shut out. It is called when
-// the member has caught up, because its member list then contains every legitimate peer.
+// forgetStrangers stops tracking the peers that are not in the member list, unless they were found to have different
+// data. It is called when the member has caught up, because its member list then contains every legitimate peer.
 func (c *core) forgetStrangers() {
 	maps.DeleteFunc(c.peers, func(id proto.MemberID, p *peer) bool {
 		return c.facts.members.Member(id) == nil && !p.shutOut()

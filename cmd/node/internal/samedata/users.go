@@ -27,8 +27,9 @@ type usersSeen struct {
 // userWatch tracks since which applied index the users have been unchanged. It is safe for concurrent use.
 type userWatch struct{ seen atomic.Pointer[usersSeen] }
 
-// note records the policy in s, and returns it with the first index at which it was seen. Every change to the users
-// creates a new Policy object. So if the pointer is the same as before, the users have not changed in between.
+// note records the auth policy (the users, roles and permissions) that s contains, and returns it with the first
+// applied index at which it was seen. Every change to the users creates a new Policy object. So if the pointer is the
+// same as before, the users have not changed in between.
 func (w *userWatch) note(s *storeactor.State) usersSeen {
 	policy, _ := s.Auth.(*authactor.Policy)
 	now := usersSeen{policy, s.Applied}
@@ -39,8 +40,8 @@ func (w *userWatch) note(s *storeactor.State) usersSeen {
 	return now
 }
 
-// span returns the digest of the users in s, with the range of indexes over which they are known to be unchanged. It
-// returns nil if s has no policy.
+// span returns the digest of the users in s, with the range of raft indexes over which they are known to be unchanged.
+// It returns nil if s has no authactor.Policy, the object that holds users and roles.
 func (w *userWatch) span(s *storeactor.State) *peerapi.UserSpan {
 	seen := w.note(s)
 	if seen.policy == nil {
