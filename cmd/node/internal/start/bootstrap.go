@@ -109,7 +109,8 @@ func listedAs(m proto.Member, in proto.ClusterID, self proto.Member, planned pro
 }
 
 // rememberEarlierCluster keeps the member from bootstrapping after an earlier cluster was seen to list it. The member
-// waits until a peer responds as a member of the new cluster, planned.
+// waits until a peer responds as a member of the new cluster, planned. The earlier cluster is remembered only in
+// memory, so a restart of this process forgets it.
 //
 // It is not enough that the earlier cluster stops responding. Suppose that m1 and m2 of a restored cluster lose their
 // volumes, and then m3, which has the data, reboots. While m3 is down, m1 and m2 would bootstrap an empty cluster.

@@ -21,8 +21,8 @@ import (
 )
 
 // Findings counts and stores findings, which are records of the faults that checks have detected in the member's files.
-// It is the only writer of the file member/findings. During the start, the job that runs a start attempt calls it.
-// Afterwards, the member actor's job that stores a reported finding calls it.
+// It writes them to the file member/findings, which other code only moves or deletes. During the start, the job that
+// runs a start attempt calls Findings. Afterwards, the member actor's job that stores a reported finding calls it.
 type Findings struct {
 	dir     repair.Dir
 	now     func() time.Time
@@ -77,8 +77,9 @@ func (f *Findings) Count(finding proto.Finding) {
 	f.last.WithLabelValues(string(finding.Kind)).Set(float64(f.now().Unix()))
 }
 
-// Keep stores a finding durably. It is used as member.Config.Keep. For a finding of the kind RolledBack, whose Evidence
-// is the member's ID, it also marks the WAL if repairs are enabled.
+// Keep durably stores a finding, the record of a fault in the member's files. It is used as member.Config.Keep. The
+// kind RolledBack means that the WAL has lost acknowledged entries, and has the member's ID as its Evidence. For that
+// kind, Keep also puts a marker file beside the WAL if repairs are enabled, so that the next start repairs the member.
 func (f *Findings) Keep(finding proto.Finding) error {
 	if finding.Kind == proto.RolledBack && repair.Enabled(f.dir.Config) {
 		id, err := strconv.ParseUint(finding.Evidence, 16, 64)
@@ -105,8 +106,9 @@ func (f *Findings) dropDatabaseDamage() error {
 	return f.update(func(list findings.List) findings.List { return list.Without(proto.DatabaseDamaged) })
 }
 
-// load returns the stored findings that refer to the present files, and shows them in the metrics. Findings about other
-// files stay stored until the member serves the present files, because the wrong volume may be mounted for now.
+// load returns the stored findings (records of faults) that refer to the present files, and shows them in the metrics.
+// Findings about other files stay stored until the member serves the present files, because the wrong volume may be
+// mounted for now.
 func (f *Findings) load() (list findings.List, err error) {
 	list, f.outdated, err = f.files().Findings()
 	for _, stored := range list {
@@ -122,10 +124,12 @@ func (f *Findings) isOutdated(kind proto.FindingKind) bool {
 	return slices.ContainsFunc(f.outdated, func(o walmatch.Outdated) bool { return o.Kind == kind })
 }
 
-// noteStart counts the finding of a start attempt. It ignores a zero finding, and a repetition of the previous finding.
+// noteStart counts in the metrics a finding, which is a fault that a start attempt has detected in the files. It
+// ignores a zero finding, and a repetition of the previous finding.
 //
-// It stores the finding only if that has Evidence. The next start would detect any other fault again by itself, and the
-// member should not write to a disk that it cannot read.
+// It stores the finding only if its field Evidence is set, which holds what a later start needs to check for the fault.
+// The next start would detect any other fault again by itself, and the member should not write to a disk that it cannot
+// read.
 func (f *Findings) noteStart(finding proto.Finding) {
 	if finding.Kind == "" || finding == f.noted {
 		return
@@ -144,10 +148,10 @@ func (f *Findings) noteStart(finding proto.Finding) {
 // finding later.
 func (f *Findings) postpone(finding proto.Finding) { f.postponed = f.postponed.With(finding, f.now()) }
 
-// settle updates member/findings just before the member serves its files, which belong to owner. It deletes the
-// findings that refer to other files, and those that the start's checks have just ruled out. It stores the postponed
-// findings, and reserves disk space for later ones. A failure is only logged, and does not keep the member from
-// serving.
+// settle updates member/findings, the file that records detected faults, just before the member serves its files, which
+// belong to owner. It deletes the findings that refer to other files, and those that the start's checks have just ruled
+// out. It stores the harmless findings that postpone has collected, and reserves disk space for later ones. A failure
+// is only logged, and does not keep the member from serving.
 func (f *Findings) settle(owner findings.Owner, backupAgrees bool) {
 	for _, o := range f.outdated {
 		f.log.Info().Str("kind", string(o.Kind)).Time("found-at", o.At).Str("because", o.Because).

@@ -12,8 +12,8 @@ import (
 // That is right for a disk that is briefly unavailable. But retrying cannot help if the cause is the mount or a limit
 // of this process. A waiting member also passes its liveness probe, so nothing would restart it.
 //
-// The failures in this file therefore end the start, as every failure does in etcd. They are no evidence that the files
-// are corrupt, so they never start a repair.
+// The failures in this file therefore end the start, as every failure does in etcd. Those that can also be temporary
+// must first recur for lastingAfter. They are no evidence that the files are corrupt, so they never start a repair.
 
 // lastingAfter is how long a failure must recur in every start attempt before it ends the start. It applies to failures
 // that can also have a temporary cause.
@@ -59,8 +59,9 @@ type failureStreak struct {
 	since time.Time
 }
 
-// evaluate takes the error for which a start attempt would wait, or nil. Once the same kind of lasting failure has
-// recurred for long enough, evaluate returns the error that ends the start. Until then it returns nil.
+// evaluate takes the error for which a start attempt would wait, or nil. The table lastingFailures lists the errors
+// that retrying cannot fix, such as a stale mount. Once the same one of those has recurred for long enough, evaluate
+// returns the error that ends the start. Until then it returns nil.
 func (o *failureStreak) evaluate(failure error, now time.Time) error {
 	if kind := lastingFailureOf(failure); kind != o.kind {
 		*o = failureStreak{kind, now}

@@ -18,7 +18,7 @@ import (
 
 // Some operator errors can be detected only by asking the peers, such as a restore of only one member. Each of them
 // leaves a pattern in the files and the flags that an ordinary restart does not have, so an ordinary restart asks no
-// peer. A peer that does not respond proves nothing, and never keeps a member from starting.
+// peer. A peer that does not respond proves nothing, and is never by itself a reason to refuse a start.
 
 const (
 	// startingTimeout limits a query to peers that may be starting at the same time. It is short because such peers have
@@ -34,8 +34,8 @@ const (
 // inquiry is a query to the peers, together with the pure function that derives the fact Peers from their responses.
 type inquiry struct {
 	peers.Question
-	// evaluate returns the fact, and an error if the responses are a reason not to start. Unless Question.Decisive is set,
-	// the query ends as soon as evaluate returns an error.
+	// evaluate derives the value of Facts.Peers from the peers' responses, and returns an error too if the responses are a
+	// reason not to start. Unless Question.Decisive is set, the query ends as soon as evaluate returns an error.
 	evaluate func([]peers.Response) (Peers, error)
 }
 
@@ -49,8 +49,9 @@ func (o *Opener) ask(ctx context.Context, l *attempt, q peers.Question) []peers.
 	return l.responses
 }
 
-// inquire runs an inquiry, and sets the fact Peers. It returns an error only if ctx has ended because the member is
-// being stopped. Every peer then seems unresponsive, so the fact must not be trusted.
+// inquire sends the query i to the peers, and sets l.Peers, an input of the start's decision table, from their
+// responses. It returns an error only if ctx has ended because the member is being stopped. Every peer then seems
+// unresponsive, so l.Peers must not be trusted.
 func (o *Opener) inquire(ctx context.Context, l *attempt, i inquiry) error {
 	if i.Decisive == nil {
 		i.Decisive = func(responses []peers.Response) bool {
@@ -62,8 +63,9 @@ func (o *Opener) inquire(ctx context.Context, l *attempt, i inquiry) error {
 	return ctx.Err()
 }
 
-// gatherPeers sets the fact Peers for files that are open. At most one inquiry applies to them. With
-// --force-new-cluster the member will have no peers left, so the only operator error to check for is the flag itself.
+// gatherPeers checks whether the peers show an operator error that concerns the open files, and stores the result in
+// l.Peers. It runs at most one of the checks in this file, chosen by the files and the flags. With --force-new-cluster
+// the member will have no peers left, so the only operator error to check for is the flag itself.
 func (o *Opener) gatherPeers(ctx context.Context, l *attempt) error {
 	f, c := o.opened.Files, o.Config
 	stored := f.Restored.Membership

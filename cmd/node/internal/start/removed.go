@@ -13,7 +13,7 @@ import (
 // Suppose that m1 is started with --force-new-cluster, which removes m2 and m3. The logs of m2 and m3 never show that
 // removal, so they learn of it only from m1's response, and exit. If they then forgot the removal, a supervisor would
 // keep restarting them, and they would form a quorum of their own as soon as m1 was down. So a member stores such a
-// removal as a finding, which makes its later starts fail.
+// removal as a finding, a record in the file member/findings, which makes its later starts fail.
 
 // RemovedBy returns the finding that a member stores when peer responds that --force-new-cluster has removed the
 // member.
@@ -22,9 +22,9 @@ func RemovedBy(cfg *config.Config, peer proto.MemberID) proto.Finding {
 		Reason: fmt.Sprintf("member %s has answered that this member was removed from the cluster", peer)}
 }
 
-// checkRemoved returns raftactor.ErrRemovedFromCluster if a stored finding records that a peer has reported this
-// member's removal. Call it only for intact files, because a member with corrupt files and --initial-cluster-state=auto
-// may repair itself after such a removal.
+// checkRemoved returns raftactor.ErrRemovedFromCluster if a finding, a record in the file member/findings, shows that a
+// peer has reported this member's removal. Call it only for intact files, because a member with corrupt files and
+// --initial-cluster-state=auto may repair itself after such a removal.
 //
 // The finding is ignored if the member's own files list that peer as removed. In that case somebody has continued from
 // these files on purpose, with a program that does not read findings, such as etcd.

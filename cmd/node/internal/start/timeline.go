@@ -34,8 +34,9 @@ type TimelineCheck struct {
 	// end is the position at which the files ended when the member started. It is set only for a member that is started
 	// with --force-new-cluster and for a cluster's only member, and is nil otherwise.
 	end *backuprules.Position
-	// joined are the IDs of the backup's series that this member had been part of before this start. A series is a
-	// sequence of chains that the members of one cluster have written one after the other.
+	// joined are the IDs of the backup's series that this member had been part of before this start. A chain is an
+	// unbroken run of base backups and log segments, and a series is the chains that one cluster has written one after the
+	// other. joined is set only for a cluster's only member.
 	joined []string
 	// behindBackup is the latest finding that this backup contains writes which the member lacks, or nil.
 	behindBackup atomic.Pointer[proto.Finding]
@@ -48,7 +49,8 @@ type behindEvidence struct {
 	Cluster proto.ClusterID `json:"cluster"`
 	// ServedFrom is set if the member had already begun to serve when it found that it was behind the backup. It is the
 	// position at which the files ended at that start. The files have grown since, so their present end would not show the
-	// missing writes. Series is the backup's series that continues beyond ServedFrom.
+	// missing writes. Series is the ID of the backup's series, a sequence of backups by one cluster, that continues beyond
+	// ServedFrom.
 	ServedFrom *backuprules.Position `json:"servedFrom,omitempty"`
 	Series     string                `json:"series,omitempty"`
 }
@@ -97,7 +99,7 @@ func survivorEnd(f *datafiles.Files) *backuprules.Position {
 }
 
 // soleEnd returns the end of the WAL if this member is its cluster's only member. It returns nil for any other member,
-// and if the WAL has a membership change that the database has not applied.
+// for new files, and if the WAL has a membership change that the database has not applied.
 func soleEnd(f *datafiles.Files) *backuprules.Position {
 	changesMembers := func(e *raftpb.Entry) bool {
 		return e.GetType() != raftpb.EntryNormal && proto.Index(e.GetIndex()) > f.Restored.Index
@@ -131,9 +133,10 @@ func (h *TimelineCheck) checkAtStart(ctx context.Context, answered func()) error
 	return err
 }
 
-// Check checks a running member against the continuous backup. Its errors mean the same as those of checkAtStart. It
-// always checks whether a restore has replaced the cluster. While Due is true, it also checks whether the backup
-// continues beyond the position at which the files ended at the start.
+// Check checks a running member against the continuous backup. It always checks whether a restore has replaced the
+// cluster, and returns a backuprules.SupersededError if so. If the start could not read the backup (see Due), Check
+// also tests whether the backup continues beyond the position at which the files ended at the start. That gives an
+// error with a proto.BehindBackup finding. Any other error means that the result is unknown.
 //
 // The backup actor writes nothing until Check has passed. So the member's own new writes cannot make the backup seem to
 // be ahead of that position.
@@ -154,8 +157,12 @@ func (h *TimelineCheck) Check(ctx context.Context, chains []string) error {
 func (h *TimelineCheck) Due() bool { return h.due.Load() }
 
 // checkReverted returns an error with a BehindBackup finding if the member's files have gone back to an older state.
-// That is so if a series of the backup that the member has been part of continues beyond the end of the files. Other
-// series are ignored, because they may come from an earlier cluster with the same ID.
+// That is so if a series that the member has been part of continues beyond the end of the files. A series is the
+// sequence of backups that one cluster has written. Other series are ignored, because they may come from an earlier
+// cluster with the same ID.
+//
+// An earlier such finding stays in force while the backup is empty. If the member had already served when that finding
+// was made, the backup is also compared with the position at which the files ended then.
 func (h *TimelineCheck) checkReverted(ctx context.Context, b *backuprules.Backup, chains []string,
 	servedFrom *backuprules.Position) error {
 	if refusal := h.behindBackup.Load(); refusal != nil {
