@@ -1,6 +1,6 @@
-// Package startupserver serves a member's ports while the member has no data that it may serve. Peers get responses to
-// the questions of package autobootstrap. Health probes are told what the member waits for. gRPC clients are
-// disconnected, so that they use the other members.
+// Package startupserver serves a member's ports while the member has no data that it may serve. Peers that search for a
+// cluster with --initial-cluster-state=auto get responses. Liveness probes succeed, and other health probes fail with a
+// text that states what the member waits for. gRPC clients are disconnected, so that they use the other members.
 package startupserver
 
 import (
