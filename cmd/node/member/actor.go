@@ -73,8 +73,9 @@ func (a *actor) Handle(_ actors.Self[message], batch []message) {
 	}
 }
 
-// observe gives the core the current Facts. While the member searches for a cluster, the only fact is caller. In other
-// states there are no facts until Begin has brought Config.Observe.
+// observe passes the current Facts, a sample of the member's state, to the core state machine. While the member
+// searches for a cluster, the only fact is caller, the URL of a peer that has just sent a raft request. In other states
+// there are no facts until the actor has the complete Config with Observe, which arrives with Client.Begin.
 func (a *actor) observe() {
 	switch {
 	case a.core.state.searches():
