@@ -28,8 +28,9 @@ func DecodeCommitted(data []byte) (*etcdserverpb.InternalRaftRequest, error) {
 	return r, gogo.UnmarshalStored(data, r)
 }
 
-// validateV2 checks a v2 request that an etcd 3.5 member has forwarded. It rejects a write of a v2 key. troupe would
-// not store the key, and troupe's next snapshot would erase the key on the etcd member too.
+// validateV2 checks a v2 request that an etcd 3.5 member has forwarded. It rejects a PUT or POST of a client's v2 key.
+// troupe would not store the key, and troupe's next snapshot would erase the key on the etcd member too. It also
+// rejects member attributes that cannot be decoded.
 func validateV2(r v2request.Request) error {
 	writes := r.Method == v2request.Put || r.Method == v2request.Post
 	if writes && !strings.HasPrefix(r.Path, "/0/") { // /0 holds the members

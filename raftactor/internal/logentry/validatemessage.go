@@ -21,7 +21,7 @@ import (
 const contextBytesMax = 256
 
 // ValidateMessage rejects a peer's message that no correct member would send. The raft library trusts its input, and
-// would panic on such a message. This is no defence against a malicious peer, because a well-formed message with false
+// can panic on such a message. This is no defence against a malicious peer, because a well-formed message with false
 // content is accepted. ValidateMessage may remove unknown fields from the entries of a proposal; see admitRequest.
 func ValidateMessage(m *raftpb.Message, self proto.MemberID) error {
 	if err := validateEnvelope(m, self); err != nil {

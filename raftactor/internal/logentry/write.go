@@ -61,8 +61,8 @@ func (w *Write) Read(into pb.Message, size int, copyTo func([]byte) int) (ok boo
 	return ok
 }
 
-// Size returns the encoded size of request. For the request that Read has decoded, it returns the length of the kept
-// bytes, which is a few bytes more than pb.Size.
+// Size returns the encoded size of request. If w.Read has decoded that request, w still holds its encoding, and Size
+// returns the length of that. The length includes a tag and a length prefix, so it is a few bytes more than pb.Size.
 func (w *Write) Size(request pb.Message) int {
 	if w.request != request {
 		return pb.Size(request)
@@ -70,8 +70,9 @@ func (w *Write) Size(request pb.Message) int {
 	return len(w.data)
 }
 
-// Marshal is like pb.Marshal for a request r that has a header. If r contains the request that Read has decoded,
-// Marshal reuses the kept bytes and encodes only the header, and w is empty afterwards. w may be nil.
+// Marshal is like pb.Marshal for a request r that has a header. If r contains the put or transaction that w.Read has
+// decoded, Marshal reuses the client's encoding, which w still holds, and encodes only the header. w is then empty. w
+// may be nil.
 func (w *Write) Marshal(r *etcdserverpb.InternalRaftRequest) ([]byte, error) {
 	if w == nil || w.request != r.Put && w.request != r.Txn {
 		return pb.Marshal(r)
@@ -173,9 +174,10 @@ func readOp(f fields) (*etcdserverpb.RequestOp, bool) {
 	return &all.op, len(f) == 0 && readPut(put, &all.request)
 }
 
-// fields is the unread part of an encoded message. Its methods read the field with a given number. If that field is not
-// next, has its zero value, or is not in its shortest encoding, they return zero and consume nothing. So if no bytes
-// are left after all fields were read in order, the message was encoded exactly as pb.Marshal would encode it.
+// fields is the unread part of an encoded message. The methods number and bytes read the field with a given field
+// number. If that field is not next, has its zero value, or is not in its shortest encoding, they return zero and
+// consume nothing. So if no bytes are left after all fields were read in order, the message was encoded exactly as
+// pb.Marshal would encode it.
 type fields []byte
 
 // peek returns the varint that follows the given tag, and the bytes after that varint. It returns nil bytes if the next
