@@ -20,13 +20,15 @@ const retiredKeysMax = 256
 //   - The empty set never takes effect.
 //   - A key that was retired may have leaked, so it takes effect again only if all of those members have it.
 //
-// While any member's settings are unknown, proto.Membership.KeyAgreement returns nil, so current is nil.
+// While current is nil, members without keys are left out of the count, and members that have published no settings are
+// included. current is nil before the first agreement, and while any started member's settings are unknown (see
+// proto.Membership.KeyAgreement).
 func agreeOnKeys(m *proto.Membership, store string, current *proto.KeyAgreement) *proto.KeyAgreement {
 	ids := m.MembersWithStore(store)
 	electorate := len(ids)
 	if current == nil {
-		// Members that have not started yet count as voters too. Otherwise, after a restore, m1 could start first, be a
-		// majority of one, and impose an outdated key on m2.
+		// Members that have published no settings, such as those that have not started yet, count in the vote on the backup
+		// keys too. Otherwise, after a restore, m1 could start first, be a majority of one, and impose an outdated key on m2.
 		electorate += len(m.Members) - len(m.Settings)
 		// Until the first agreement, members without keys do not count as voters. They could prevent any majority, and each
 		// member would then keep using its own keys.

@@ -44,9 +44,10 @@ func opensPendingReplacement(cc *raftpb.ConfChange) bool {
 	return cc.GetType() == raftpb.ConfChangeRemoveNode && string(cc.GetContext()) == PendingReplacementContext
 }
 
-// updatePendingReplacement updates the record of a pending replacement in next, which is the membership after cc, and
-// returns the database writes. A removal with PendingReplacementContext sets the record. Every other change clears it,
-// because that change either is the replacement or shows that an operator has taken over.
+// updatePendingReplacement updates next.Vacancy, the record that a dead voter was removed and a standby learner has yet
+// to replace it. next is the membership after cc, and the result is the database writes. A removal with
+// PendingReplacementContext sets the record. Every other change clears it, because that change either is the
+// replacement or shows that an operator has taken over.
 func updatePendingReplacement(next *proto.Membership, cc *raftpb.ConfChange) []proto.BucketWrite {
 	switch {
 	case opensPendingReplacement(cc):
@@ -59,8 +60,9 @@ func updatePendingReplacement(next *proto.Membership, cc *raftpb.ConfChange) []p
 	return nil
 }
 
-// RecoverPendingReplacement returns m, the membership at the applied index, with the record of a pending replacement
-// added if the WAL's entries show one. The database lacks that record if etcd or troupe 0.2.0 applied the removal.
+// RecoverPendingReplacement returns m, the membership at the applied index, with Vacancy set if the last applied
+// membership change in entries removed a dead voter for a standby learner to replace. entries come from the WAL. The
+// database lacks the Vacancy if etcd or troupe 0.2.0 applied the removal.
 func RecoverPendingReplacement(m *proto.Membership, entries []*raftpb.Entry, applied proto.Index) *proto.Membership {
 	for _, e := range slices.Backward(entries) {
 		if e.GetType() != raftpb.EntryConfChange || proto.Index(e.GetIndex()) > applied {

@@ -21,8 +21,9 @@ func setSettings(next *proto.Membership, id proto.MemberID, settings *proto.Memb
 	}
 }
 
-// applyPublication applies the publication p of member id to next, and returns the writes to the cluster bucket. p is
-// nil if the member runs a program that publishes no settings. The member's earlier settings are then dropped.
+// applyPublication applies p to the membership next, and returns the writes to the cluster bucket. p holds the backup
+// settings and certificate revocations that member id has published in the raft entry at index. p is nil if the member
+// runs a program that publishes no settings. The member's earlier settings are then dropped.
 func applyPublication(next *proto.Membership, id proto.MemberID, p *proto.Publication,
 	index proto.Index) []proto.BucketWrite {
 	if p == nil {
@@ -31,8 +32,9 @@ func applyPublication(next *proto.Membership, id proto.MemberID, p *proto.Public
 	}
 	settings := p.Settings
 	settings.Index, settings.Agreement = index, nil
-	// An AskedAt beyond this entry's index comes from the files of another timeline. It is lowered, because the other
-	// members' next publications would still be below that index, and so would not count as responses.
+	// AskedAt is the index at which the member last asked the others to publish their settings again. A value beyond this
+	// entry's index comes from the files of another timeline, such as the cluster before a restore. It is lowered, because
+	// the entries in which the others publish next would be below it, and so would not count as responses.
 	if p.Ask || settings.AskedAt > index {
 		settings.AskedAt = index
 	}
@@ -63,9 +65,10 @@ func changeRevocations(next *proto.Membership, change proto.RevocationChange,
 	return writes
 }
 
-// settleSettings is the last step in applying a change of the member changed. It recomputes the agreements on backup
-// keys in next. It returns the database writes for the other members whose settings now differ from their settings in
-// previous.
+// settleSettings runs after the member changed was removed or has published its settings. It recomputes which backup
+// encryption keys are in force in next (see agreeOnKeys). It drops all settings if the cluster has neither a continuous
+// backup nor a certificate revocation. It returns the database writes for the other members whose settings now differ
+// from their settings in previous.
 func settleSettings(previous, next *proto.Membership, changed proto.MemberID) (writes []proto.BucketWrite) {
 	if !next.SharesSettings() {
 		next.Settings = nil

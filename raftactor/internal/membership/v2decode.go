@@ -52,9 +52,9 @@ func DecodeV2Store(data []byte) (m *proto.Membership, keys []V2File, err error) 
 	return m, keys, nil
 }
 
-// FollowsTakeover reports whether the data of a .snap file was written by troupe, after the member id had first served.
-// It recognizes troupe's files by the empty event history of their v2 store. In etcd's files that history is never
-// empty, because it includes the creation of the members.
+// FollowsTakeover reports whether the data of a .snap file was written by troupe, after the member id had published its
+// name and client URLs, and so had begun to serve. It recognizes troupe's files by the empty event history of their v2
+// store. In etcd's files that history is never empty, because it includes the creation of the members.
 func FollowsTakeover(data []byte, id proto.MemberID) bool {
 	var store struct {
 		Root       *v2Node
