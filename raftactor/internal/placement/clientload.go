@@ -56,7 +56,7 @@ func servesMostCalls(v *View) bool {
 //
 // The leader gets information about that voter's clients only from the followers that ping the voter, and their reports
 // arrive at different times. So the voter counts as having clients if any follower reaches it and does not report it as
-// unused.
+// being without clients (Links.Unused).
 //
 // For example, the leader m1 is cut off from m5. Both m2 and m3 reach m5, and m3 is the better candidate. A client
 // connects to m5, and m2 reports that first. If each candidate were rated only by its own report, m2 would become the

@@ -26,9 +26,9 @@ const (
 	LogOnly
 )
 
-// Note is the placement information that members add to raft's heartbeats and heartbeat responses. It is encoded in the
-// message fields RejectHint, Vote and LogTerm. The raft library neither sets nor reads those fields in these messages,
-// so etcd and older versions of troupe ignore a Note.
+// Note is the information that members add to raft's heartbeats and heartbeat responses, so that the leader can find a
+// voter that would be a better leader. It is encoded in the message fields RejectHint, Vote and LogTerm. The raft
+// library neither sets nor reads those fields in these messages, so etcd and older versions of troupe ignore a Note.
 type Note struct {
 	Kind Kind
 	// PauseSeconds is the remaining time of the sender's Pause, during which leadership must not be moved.
@@ -64,8 +64,8 @@ func (s Set) With(position int) Set { return s | 1<<position }
 // Has reports whether a position is in the set.
 func (s Set) Has(position int) bool { return s&(1<<position) != 0 }
 
-// Fingerprint returns a hash of a list of voters. Members apply a membership change at different times, so the receiver
-// of a Set must check that the sender has the same list.
+// Fingerprint returns a hash of a list of voters. A Set identifies voters by their positions in that list. Members
+// apply a membership change at different times, so the receiver of a Set must check that the sender has the same list.
 func Fingerprint(voters []proto.MemberID) (sum uint32) {
 	for _, id := range voters {
 		sum = 31*sum + uint32(id^id>>32)

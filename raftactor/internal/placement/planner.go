@@ -7,12 +7,14 @@
 // priority. A transfer for priority must not lose the connection to any voter. If several voters are better,
 // candidate.outranks chooses between them. No transfer is due during the Pause after the previous transfer.
 //
-// Every transfer either raises the number of voters that the leader reaches, or keeps that number and raises the
-// leader's priority. So leadership cannot move in a circle while the network stays the same. A member that sends no
-// Note, such as etcd, is never chosen as the leader. It never counts as a voter that a candidate gains, but does count
-// as one that a candidate loses.
+// Every transfer to a better voter either raises the number of voters that the leader reaches, or keeps that number and
+// raises the leader's priority. So leadership cannot move in a circle while the network stays the same. A member that
+// adds no Note to its heartbeat responses, such as etcd, never counts as better, although Planner.Successor may choose
+// it when the leader must step down. It never counts as a voter that a candidate gains, but does count as one that a
+// candidate loses.
 //
-// A transfer for reach is deferred while it would slow down most calls and help no client; see clientload.go.
+// A transfer for reach is deferred while it would slow down most calls and help no client, unless the candidate also
+// has a higher priority than the leader; see clientload.go.
 package placement
 
 import (
@@ -21,9 +23,10 @@ import (
 	"troupe/proto"
 )
 
-// The number of election timeouts for which a voter must continuously be the better choice, because of its reach or
-// because of its priority. The leader and a follower notice at different times that a member has died or returned, and
-// reachElections is longer than that difference.
+// The number of election timeouts for which a voter must continuously be a better choice than the leader before
+// leadership moves to it. reachElections applies if it reaches more voters, and priorityElections if it has a higher
+// priority. The leader and a follower notice at different times that a member has died or returned, and reachElections
+// is longer than that difference.
 const (
 	reachElections    = 3
 	priorityElections = 10
@@ -44,7 +47,8 @@ type View struct {
 	// Busy is set if the leader has not yet applied an entry of its term, or if a membership change is in progress.
 	Busy bool
 	// Calls is the number of recent calls by the leader's own clients. Forwarded is the number of proposals that were
-	// forwarded in the same period by members that report no Load.
+	// forwarded in the same period by members that do not report their own number of calls, such as learners and etcd
+	// members.
 	Calls, Forwarded uint64
 }
 
@@ -97,7 +101,8 @@ type candidate struct {
 	// withheld is set if a transfer for the follower's gain is deferred, because it would help no client.
 	withheld bool
 	// betterFor is the number of consecutive ticks for which the follower has been a better choice than the leader.
-	// gainingFor is the number of consecutive ticks for which it has had a gain.
+	// gainingFor is the number of consecutive ticks for which it has been better and has also reached more voters than the
+	// leader.
 	betterFor, gainingFor int
 }
 
@@ -163,14 +168,15 @@ func (p *Planner) assess(v *View, f *Follower) candidate {
 }
 
 // compareLinks counts the voters that only follower f reaches (gained), and those that only the leader reaches (lost).
+// A voter that can dial the leader but not f counts as lost too (see dialsOnlyTheLeader).
 //
-// A connection stays open for seconds after its peer has died, so only a Pong proves that f reaches a voter. Otherwise
-// the death of m3 would look like a cut link: the leader m1 gets no responses from m3, while m2 still has a connection
-// to m3.
+// A connection stays open for seconds after its peer has died, so only a Pong, the response to f's ping, proves that f
+// reaches a voter. Otherwise the death of m3 would look like a cut link: the leader m1 gets no responses from m3, while
+// m2 still has a connection to m3.
 //
 // An etcd member sends no Pong, so by that rule it would count as lost for every candidate. There is therefore an
-// exception for a voter that sends no Note. If that voter responds to the leader, it is alive, and f's connection to it
-// is proof enough.
+// exception for a voter that adds no Note to its heartbeat responses. If that voter responds to the leader, it is
+// alive, and f's connection to it is proof enough.
 func compareLinks(v *View, f *Follower) (gained, lost int) {
 	for i := range v.Followers {
 		other := &v.Followers[i]
