@@ -128,8 +128,9 @@ func (p *Planner) Reset() { p.term, p.candidates, p.silentSince = 0, nil, nil }
 // Failed reports that the last decision could not be carried out. The next decision is delayed by retryPause.
 func (p *Planner) Failed() { p.retryAt = p.now + retryPause*p.election }
 
-// RecordPolicy records a learner's response to q. policy is the zero value if the learner reported none. The result is
-// true if this is the learner's first recorded policy, or differs from the previous one.
+// RecordPolicy records a learner's response to q, the leader's request for its policy. The policy tells whether and
+// when the learner is to be promoted, and is the zero value if the learner reported none. The result is true if this is
+// the learner's first recorded policy, or differs from the previous one.
 //
 // The response is ignored if the learner has disconnected or fallen behind since q was asked, because the learner may
 // have restarted with another role.
