@@ -34,8 +34,9 @@ func (c *Core) ForwardedProposalOf(m *raftpb.Message) forwarding.Proposal {
 	return forwarding.Proposal{Message: m, Callers: callers}
 }
 
-// dropAbandoned fails a proposal whose caller has left. No copy of the proposal may be able to commit.
-// Tally.FailedProposals does not count it, because the client has already counted the failure.
+// dropAbandoned fails a proposal whose caller has left. Call it only if no copy of the proposal can still commit,
+// because the error promises that. Tally.FailedProposals does not count the proposal, because raftactor.Client counts
+// the failure in the same metric.
 func (c *Core) dropAbandoned(m *Propose) {
 	c.proposals.drop(m)
 	c.emit(Refuse{m.Answer, rafterr.ErrNeverProposed})

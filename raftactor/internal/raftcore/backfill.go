@@ -35,8 +35,9 @@ type backfill struct {
 	// acked is the highest index that the follower has acknowledged. sent and sentTerm identify the last entry sent.
 	acked, sent, sentTerm uint64
 	inFlight              []sentAppend
-	// While cautious is set, only one append may be in flight. It is cleared when the follower acknowledges more
-	// entries. While paused is set, no entries are sent. pausedAt is the tick at which the pause began.
+	// cautious and paused are both set when the follower rejects an append. While cautious is set, only one append may be
+	// in flight. It is cleared when the follower acknowledges more entries. While paused is set, no entries are sent.
+	// pausedAt is the tick at which the pause began.
 	cautious, paused bool
 	pausedAt         int
 	// checkDue means that an empty append should be sent. The response shows whether the earlier appends arrived.
@@ -74,8 +75,8 @@ type pendingRead struct {
 	result   *LogRead
 }
 
-// startBackfill begins a backfill in place of raft's MsgSnap m. It returns false if the follower may not be served
-// from the WAL, in which case the caller sends the snapshot.
+// startBackfill begins to send a follower the entries that it lacks from the WAL, in place of raft's MsgSnap m. It
+// returns false if the follower may not be served from the WAL, in which case the caller sends the snapshot.
 func (c *Core) startBackfill(m *raftpb.Message) bool {
 	id := proto.MemberID(m.GetTo())
 	if !c.cfg.HasTransport || c.catchUpBytes(id) == 0 {
@@ -121,10 +122,10 @@ func (b *backfill) hasWindow() bool {
 		(!b.cautious || len(b.inFlight) == 0)
 }
 
-// tickBackfills runs at each tick. It ends a backfill if the follower is disconnected, or has been unresponsive for
-// the request timeout. Raft asks for a snapshot again when that follower responds. An election timeout would be too
-// short: a lossy link is often unresponsive for that long, and starting over would send all entries in flight a
-// second time.
+// tickBackfills runs at each tick. It ends a backfill, the sending of old entries from the WAL, if the follower is
+// disconnected or has not responded for an election timeout plus the request timeout. Raft asks for a snapshot again
+// when that follower responds. An election timeout alone would be too short: a lossy link is often unresponsive for
+// that long, and starting over would send all entries in flight a second time.
 //
 // A backfill that was paused because the follower dropped an append resumes here. While the follower reports a full
 // or slow disk, each pause lasts for the request timeout.
@@ -178,8 +179,9 @@ func (c *Core) runBackfills() {
 	})
 }
 
-// continueBackfill takes the next step of b, and reports whether the follower may still catch up from the WAL. done
-// is the read that has finished in this turn, if any, and may belong to another backfill.
+// continueBackfill takes the next step of b, which sends a follower old entries from the WAL in place of a snapshot. It
+// reports whether the follower may still catch up that way. done is the WAL read that has just finished, if any, and
+// may be for another follower.
 func (c *Core) continueBackfill(b *backfill, done pendingRead) bool {
 	if b.overlap != nil {
 		return c.searchOverlap(b, done)

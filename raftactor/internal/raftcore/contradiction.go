@@ -54,8 +54,8 @@ func (c *Core) failStopIfOther(m *raftpb.Message, index, term uint64) bool {
 }
 
 // showLogEnd handles a follower's claim to have committed more entries than this leader's log holds. It sends the
-// follower an empty append that follows the leader's last entry, so that the follower detects the contradiction. Raft
-// itself might never send that follower such an append.
+// follower an empty append that follows the leader's last entry, so that the follower finds that its committed entries
+// differ from the leader's log, and exits (see contradicts). Raft itself might never send that follower such an append.
 func (c *Core) showLogEnd(m *raftpb.Message) {
 	if m.GetType() != raftpb.MsgAppResp || m.GetReject() || !c.leads() || m.GetTerm() != uint64(c.term) {
 		return
@@ -74,10 +74,10 @@ func (c *Core) reportCommit(m *raftpb.Message) {
 	}
 }
 
-// outruns reports whether the response m comes from a follower on another timeline. That is the case if the
-// follower's committed entries, all of earlier terms, reach beyond an entry that this leader has committed in its own
-// term. The caller drops the response. Otherwise the follower's heartbeat responses would confirm this leader's reads
-// until an append shows the follower the contradiction.
+// outruns reports whether the response m comes from a follower whose committed log has diverged from this leader's.
+// That is the case if the follower's committed entries, all of earlier terms, reach beyond an entry that this leader
+// has committed in its own term. The caller drops the response. Otherwise the follower's heartbeat responses would
+// confirm this leader's reads until an append reveals the divergence and makes the follower exit.
 func (c *Core) outruns(m *raftpb.Message) bool {
 	commit := c.hard.GetCommit()
 	return m.GetCommit() > commit && c.leads() && m.GetTerm() == uint64(c.term) && c.termAt(proto.Index(commit)) == c.term

@@ -17,8 +17,8 @@ import (
 //   - Heartbeats are sent. From them, a sole voter learns of a leader that is not in its membership
 //     (unknownleader.go).
 //   - Vote requests are sent. If a peer cannot be dialled, its response shows that it is running.
-//   - Proposals from an unchecked peer are accepted. That peer may have admitted this member a moment earlier, and a
-//     lost proposal would keep its caller waiting for the request timeout.
+//   - Proposals are accepted from a peer whose data has not been compared yet. That peer may have admitted this member
+//     a moment earlier, and a lost proposal would keep its caller waiting for the request timeout.
 //
 // A peer that is too far behind to be compared gets entries. But this member gives it no read index and no vote, and
 // does not follow it as a leader. A healthy peer needs none of those before it has caught up.
@@ -50,8 +50,9 @@ func (c *Core) admitsTo(m *raftpb.Message) bool {
 	return c.talksTo(m.GetTo()) || m.GetType() == raftpb.MsgHeartbeat || asksForVote(m)
 }
 
-// talksTo reports whether every kind of message may be sent to a peer. A follower holds its proposals until this is
-// true for the leader, because a dropped proposal would keep its caller waiting for the request timeout.
+// talksTo reports whether every kind of message may be sent to a peer. That is so once a comparison has found that the
+// peer's data matches this member's, or that the peer is too far behind to be compared. A follower holds its proposals
+// until this is true for the leader, because a dropped proposal would keep its caller waiting for the request timeout.
 func (c *Core) talksTo(id uint64) bool {
 	dataStatus := c.dataStatus(id)
 	return dataStatus == proto.PeerAdmitted || dataStatus == proto.PeerFarBehind

@@ -13,7 +13,8 @@ import (
 //   - PublishStatus comes first. A reader that relies on the old status, in which this member was the sole voter,
 //     must have read that status before any message of this turn reaches another member.
 //   - PersistLog comes before ConfirmLog, so that the wal actor gets a hard state before the request to confirm it.
-//   - PersistLog effects are in the order of their sequence numbers, and HandOver effects in the order of the log.
+//   - PersistLog effects are in the order of their sequence numbers, and HandOver effects, which pass committed entries
+//     to the apply actor, in the order of the log.
 //
 // SendPeers needs no order relative to PersistLog, because a message that must wait for the disk is emitted only
 // after its append is durable.
@@ -123,10 +124,10 @@ func (NoteStall) effect()         {}
 // View is what the raft actor publishes after a turn. Immutable.
 type View struct {
 	Status *proto.RaftStatus
-	// Readable means that a linearizable read needs no read index. It is true if this member is the only voter, is the
-	// leader, and has applied an entry of its own term. No other member can then have acknowledged a write, so whatever
-	// the store has published is up to date. Readable is false around a membership change, and while a learner may have
-	// applied more than this member has.
+	// Readable means that a linearizable read needs no read index. It is true only if this member is the only voter, is
+	// the leader, and has applied an entry of its own term. No other member can then have acknowledged a write, so the
+	// state that the store shows to readers is up to date. Even then, Readable is false around a membership change, and
+	// while a learner may have applied more than this member has.
 	Readable bool
 	// Installing means that raft has accepted a leader's snapshot, and the store has not switched to it yet.
 	Installing bool

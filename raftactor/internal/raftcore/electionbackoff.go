@@ -8,9 +8,9 @@ import (
 )
 
 // Each election restarts the TTL of every lease. Under overload, every leader may keep pausing for a little more than
-// the election timeout. Quick failovers would then keep a dead client's lease alive for ever. So a member that has
-// counted two short silences of a leader backs off: it waits for two election timeouts before it campaigns, which is
-// the longest that etcd waits.
+// the election timeout. Fast elections (failover.go) would then keep a dead client's lease alive for ever. So a member
+// that has counted two short silences of a leader backs off: it waits for two election timeouts before it campaigns,
+// which is the longest that etcd waits. Without Config.FastFailover, no silences are counted.
 //
 // A silence is a time without messages from the leader. It is short if it reaches one election timeout, but a message
 // from that leader arrives within two.
@@ -38,8 +38,9 @@ const (
 	// shortSilencesMax is the number of short silences at which a member backs off. It is 2 because a single silence
 	// must not slow the next failover.
 	shortSilencesMax = 2
-	// backoffElections is for how many election timeouts a short silence is remembered. It is long because leader pauses
-	// that are minutes apart still keep a lease alive whose TTL is minutes.
+	// backoffElections is for how many election timeouts a short silence is remembered. That is a pause in the leader's
+	// messages of one to two election timeouts, and repeated ones make a member wait longer before it campaigns. The
+	// period is long because leader pauses that are minutes apart still keep a lease alive whose TTL is minutes.
 	backoffElections = 600
 )
 
@@ -93,9 +94,10 @@ func (c *Core) suspectLeader(id proto.MemberID) {
 	p.returned = false
 }
 
-// hearSuspect is called with each peer message that is passed to raft. Any message from the unresponsive leader shows
-// that it is alive, and may arrive before or after the election. The short silence is counted once that leader is
-// back and either the term has risen or the back-off is already active.
+// hearSuspect is called with each peer message that is passed to raft. It watches for a message from a leader that has
+// been unresponsive for one to two election timeouts. Any such message shows that this leader only paused, and may
+// arrive before or after the election. The pause is counted (electionBackoff.count) once that leader is back, and
+// either the term has risen or earlier pauses already make this member delay its campaigns.
 func (c *Core) hearSuspect(m *raftpb.Message) {
 	p := &c.patience
 	if p.silent == 0 {
@@ -142,9 +144,10 @@ func (c *Core) ageElectionBackoff() {
 	}
 }
 
-// noteSuccessor runs when a leader becomes known. If the new leader has replaced this member, this member counts a
-// short silence. It also sends the other voters a heartbeat response, so that they see it alive and count the silence
-// too. Raft ignores that message on a follower.
+// noteSuccessor runs when a leader becomes known. If the new leader has replaced this member other than by a transfer,
+// and Config.FastFailover is set, this member counts a short silence. That is a brief pause of a leader, and repeated
+// ones make members delay their campaigns. This member also sends the remaining voters a heartbeat response, so that
+// they see it alive and count the silence too. Raft ignores that message on a follower.
 func (c *Core) noteSuccessor(leader proto.MemberID) {
 	replaced := c.patience.led && leader != c.cfg.Member
 	c.patience.led = leader == c.cfg.Member

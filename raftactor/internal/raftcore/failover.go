@@ -12,17 +12,20 @@ import (
 )
 
 const (
-	// FailoverPauseElections is the least number of election timeouts between two failovers that a member begins because
-	// of a PeerDown. It limits the harm of a flapping proxy in front of a healthy leader.
+	// FailoverPauseElections is the least number of election timeouts between two early elections that a member begins
+	// because the leader's process is reported gone (PeerDown). It limits the harm of a flapping proxy in front of a
+	// healthy leader.
 	FailoverPauseElections = 10
 	// FailoverUnitsPerTick sets the unit of the failover delays below to a tenth of a heartbeat interval. Operators tune
 	// that interval to the round-trip time.
 	FailoverUnitsPerTick = 10
-	// failoverFirstDelay is the wait between a PeerDown and the first campaign. It lets the other followers notice the
-	// loss of the leader too, because they ignore pre-votes until they have.
+	// failoverFirstDelay is the wait between the report that the leader's process is gone (PeerDown) and the first
+	// campaign, in tenths of a heartbeat interval. It lets the other followers notice the loss of the leader too, because
+	// they ignore pre-votes until they have.
 	failoverFirstDelay = 1
-	// failoverSilenceDelay is the wait, of one tick, between the leader's timeout and the first campaign. On every
-	// follower, the first tick after the leader's last message comes early by up to that much.
+	// failoverSilenceDelay is the wait, of one tick, between the election timeout for an unresponsive leader and the first
+	// campaign. Followers count that timeout in whole ticks, and the first tick may come right after the leader's last
+	// message. So the count can be up to one tick ahead of the real time.
 	failoverSilenceDelay = FailoverUnitsPerTick
 	// failoverStagger separates the campaigns of two members. Simultaneous campaigns would split the vote.
 	failoverStagger = 5
@@ -30,9 +33,10 @@ const (
 	failoverYield = 30
 )
 
-// failover is the state of a fast election, in which the voters campaign one after the other in the order of their
-// IDs. A failover begins when the leader's process is reported gone, or when the leader has sent nothing for the
-// election timeout.
+// failover is the state of a fast election, in which the voters campaign one after the other in the order of their IDs.
+// It needs Config.FastFailover. A failover begins when the leader's process is reported gone, but for that reason at
+// most once in FailoverPauseElections election timeouts. A failover also begins when the leader has sent nothing for
+// the election timeout, or for two timeouts after repeated pauses of leaders (electionbackoff.go).
 //
 // A failover only shortens the wait. Each campaign is an ordinary pre-vote, and followers that still get messages
 // from the leader ignore it.
@@ -102,7 +106,8 @@ func (c *Core) onPeerDown(id proto.MemberID) {
 }
 
 // hear is called with each peer message that is passed to raft. An append or a heartbeat resets the count of ticks
-// without a leader, unless its term is outdated. If it comes from the lost leader, it also ends the failover.
+// without a leader, unless its term is outdated. If it comes from the leader that was thought lost, it also ends the
+// failover, the fast election that was to replace that leader.
 func (f *failover) hear(m *raftpb.Message, extra int) {
 	term := proto.Term(m.GetTerm())
 	if !fromLeader(m) || term < f.heardIn {
@@ -117,10 +122,11 @@ func (f *failover) hear(m *raftpb.Message, extra int) {
 	}
 }
 
-// countSilence counts one tick without a message from the leader, and begins a failover at the election timeout, or
-// later during a back-off. From the election timeout on, raft responds to pre-votes, and would itself campaign at a
-// random time within one more timeout. The failover campaigns at the beginning of that period. So it never campaigns
-// earlier than raft could, which makes it safe for leases under any leader, etcd included.
+// countSilence counts one tick without a message from the leader. With Config.FastFailover, it begins a failover, a
+// fast election, when the count reaches the election timeout and the term has not changed. After repeated pauses of
+// leaders, that timeout is doubled (electionbackoff.go). From the timeout on, raft responds to pre-votes, and would
+// itself campaign at a random time within one more timeout. The failover campaigns at the beginning of that period. So
+// it never campaigns earlier than raft could, which makes it safe for leases under any leader, etcd included.
 func (c *Core) countSilence() {
 	f := &c.failover
 	f.silence++
@@ -169,9 +175,10 @@ func (c *Core) failingOver() bool {
 	return proto.Term(status.GetTerm()) == c.failover.term
 }
 
-// onCampaignTurn starts a pre-vote, unless this member is a learner or its disk is unresponsive. It also schedules
-// another attempt for when all other voters have had their turn, because peers ignore a pre-vote that comes too
-// early.
+// onCampaignTurn runs when it is this member's turn in a failover, in which the voters campaign one after the other. It
+// does nothing if the failover is over or a newer timer has been set. Otherwise it starts a pre-vote, unless this
+// member is a learner or its disk is unresponsive. It also schedules another attempt for when all other voters have had
+// their turn, because peers ignore a pre-vote that comes too early.
 func (c *Core) onCampaignTurn(turn int) {
 	if turn != c.failover.turn || !c.failingOver() {
 		return
@@ -184,8 +191,9 @@ func (c *Core) onCampaignTurn(turn int) {
 }
 
 // admitPreVote reports whether a pre-vote request or response may be passed to raft. Raft grants any number of
-// pre-votes, so two members could both win theirs, and then split the real vote. During a failover, this member
-// therefore supports one campaign at a time, and gives up its own campaign for it. If two members with equal logs
+// pre-votes, so two members could both win theirs, and then split the real vote. During a failover, the fast election
+// after the loss of a leader, this member therefore supports one campaign at a time, and gives up its own campaign for
+// it. It supports only a candidate whose log is at least as up to date as its own. If two members with equal logs
 // campaign at once, the lower ID wins.
 func (c *Core) admitPreVote(m *raftpb.Message) bool {
 	if !c.failingOver() {
@@ -217,10 +225,11 @@ func (f *failover) spareUndelivered() {
 	f.inDoubt = slices.DeleteFunc(f.inDoubt, func(m *Propose) bool { return m.Entry != nil })
 }
 
-// endFailover ends the failover once an entry of a later term is applied, or all proposals in doubt have timed out.
-// In the first case it fails the proposals in doubt, so that their clients need not wait for the request timeout. The
-// outcome of those proposals is unknown: if the old leader is alive after all, it may still forward them to the new
-// leader.
+// endFailover ends the failover, the fast election after the loss of a leader, once an entry of a later term is applied
+// or all of failover.inDoubt have timed out. Those are the proposals that were forwarded to the lost leader and cannot
+// safely be proposed again. In the first case it fails them, so that their clients need not wait for the request
+// timeout. The outcome of those proposals is unknown: if the old leader is alive after all, it may still forward them
+// to the new leader.
 func (c *Core) endFailover() {
 	f := &c.failover
 	switch {

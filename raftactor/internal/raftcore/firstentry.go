@@ -33,14 +33,16 @@ type firstEntry struct {
 	index uint64
 	// givenAt is the tick at which raft released the entry for apply.
 	givenAt int
-	// until is the sequence number of the WAL append that holds the committed entries after this entry, or 0 while no
-	// such entries are known. The wait ends when that append is durable. It must not depend on raft releasing more
-	// entries, because raft may release none while too many bytes are unapplied.
+	// until is the sequence number of the WAL append that holds the committed entries after the term's empty first entry,
+	// or 0 while no such entries are known. The empty entry is kept from the apply actor until that append is durable.
+	// This wait must not depend on raft releasing more entries, because raft may release none while too many bytes are
+	// unapplied.
 	until uint64
 }
 
-// holdWithFirstEntryApart is like hold. But if this member does not lead and entries ends with the empty first entry
-// of a term, that entry gets its own ApplyWork, so that it can wait alone.
+// holdWithFirstEntryApart queues committed entries for the apply actor, as hold does. But if this member does not lead
+// and entries ends with the empty first entry of a term, that entry gets its own ApplyWork, so that it can wait for
+// later entries without delaying the earlier ones (see firstEntryWaits).
 func (c *Core) holdWithFirstEntryApart(entries []*raftpb.Entry) (confs int) {
 	n := len(entries) - 1
 	last := entries[n]

@@ -13,9 +13,10 @@ import (
 // proves that with a round of heartbeats. Each member that responds was still in the leader's term after the read
 // began, and a new leader would have needed the vote of one of those members.
 //
-// A follower that requests a read index gives the same proof for itself, because raft makes it ignore a response from
-// a term before its own. With two or three voters, that follower and the leader are a majority. The leader then
-// responds at once, which saves four of the read's six messages and one of its two round trips.
+// A follower that requests a read index gives the same proof for itself, because raft makes it ignore a response from a
+// term before its own. If that follower is one of two or three voters, it and the leader are a majority. A leader that
+// has committed an entry of its own term then responds at once, which saves four of the read's six messages and one of
+// its two round trips.
 //
 // Suppose m1 leads in term 5, m3 has been elected in term 6, and m2 asks m1 for a read index. m3 needed the vote of
 // m1 or of m2. If m1 voted for m3, m1 has stepped down and does not respond. If m2 voted for m3, m2 drops m1's

@@ -63,9 +63,9 @@ func (c *Core) onForwarded(m *raftpb.Message) {
 	}
 }
 
-// hasSpaceForForwarded reports whether a forwarded proposal fits into the WAL. As with a local proposal, the kind of
-// request decides how much of the WAL's reserve it may use. The request is decoded only if it does not fit without
-// the reserve.
+// hasSpaceForForwarded reports whether a forwarded proposal fits into the WAL. The WAL keeps a reserve of space for the
+// entries that must get through on a full disk, such as deletions. As with a local proposal, the kind of request
+// decides how much of that reserve it may use. The request is decoded only if it does not fit without the reserve.
 func (c *Core) hasSpaceForForwarded(e *raftpb.Entry) bool {
 	bytes := int64(logentry.Bytes(e))
 	if c.claimRoom(bytes, walactor.UseClient) {
@@ -76,8 +76,8 @@ func (c *Core) hasSpaceForForwarded(e *raftpb.Entry) bool {
 }
 
 // takeForwarded removes and returns the forwarded proposals that raft can take now. leaderTerm is the term in which
-// this member leads, or 0 if it does not lead. A proposal that is marked with another term is dropped, and its
-// proposer will send it again.
+// this member leads, or 0 if it does not lead. A proposal that its proposer has restricted to another term
+// (forwardedEntry.term) is dropped. The proposer can then safely send it again (repeat.go).
 func (c *Core) takeForwarded(leaderTerm proto.Term) []*raftpb.Entry {
 	leads := leaderTerm != 0
 	entries := make([]*raftpb.Entry, 0, len(c.forwarded.waiting)+len(c.proposals.queued))
@@ -122,7 +122,8 @@ const uncheckedMark = 1
 // sees three reachable voters, and so a quorum without itself. Only m1 sees that the second change would leave just
 // m1 and m4.
 //
-// A change that fails the checks stays queued until it passes or its proposer has timed out. The leader may have
+// A change that apply will reject as invalid is permitted, because that is how its proposer gets the error. A valid
+// change that fails the checks stays queued until it passes or its proposer has timed out. The leader may have
 // connected to a new voter a moment later than the proposer did, and that must not make an operator's next step time
 // out.
 func (c *Core) permitsForwarded(e *raftpb.Entry) bool {
@@ -138,11 +139,12 @@ func (c *Core) permitsForwarded(e *raftpb.Entry) bool {
 }
 
 // onUndelivered takes back this member's proposals that the transport could not deliver. They are queued again at the
-// next tick, not at once, because the unreachable leader is still the only known leader. A membership change is not
-// queued again, because its checks would be out of date. It is left to time out.
+// next tick or when a new leader is known, not at once, because the unreachable leader is still the only known leader.
+// A membership change is not queued again, because its checks would be out of date. It is dropped if its caller has
+// left, and is otherwise left to time out.
 //
-// A message can be returned after its proposals were already repeated in a later term. The term with which the
-// message is marked then differs from attemptTerm, and the returned copy is ignored.
+// A message can be returned after its proposals were already repeated in a later term. The message's Term then differs
+// from attemptTerm, the term of the latest attempt, and the returned copy is ignored.
 func (c *Core) onUndelivered(returned *raftpb.Message) {
 	mark := proto.Term(returned.GetTerm())
 	for _, e := range returned.GetEntries() {

@@ -8,7 +8,7 @@ import (
 )
 
 // This file decides when a leader transfers leadership on its own initiative. Package placement ranks the voters, and
-// the table of reasons below selects the acceptable ones. A leader that shuts down picks the best of all voters, and
+// the table of reasons below selects the acceptable ones. A leader that shuts down picks the best reachable voter, and
 // a MoveLeader request names its transferee. Those two cases are in transfer.go.
 
 // handOverRetryElections is the usual time between two attempts to transfer leadership in one term, in election
@@ -89,11 +89,11 @@ func (c *Core) handLeadershipOver() {
 
 // handsOver reports whether proposals must wait because of a leadership transfer.
 //
-// Raft aborts a transfer one election timeout after it began. Suppose m1 transfers to m2 over a slow link, and m2
-// needs most of that time to catch up. If m1 then appended again, m2's vote request would depose m1, but be rejected
-// because m2's log is shorter. Nobody would lead until the next election. So proposals wait for an election timeout
-// from when m2 is told to campaign. They wait no longer than that. Otherwise an operator who keeps requesting a
-// transfer to a dead member would join one wait to the next.
+// Raft aborts a transfer one election timeout after it began. Suppose m1 transfers to m2 over a slow link, and m2 needs
+// most of that time to catch up. If m1 then appended again, m2's vote request would depose m1, but be rejected because
+// m2's log is shorter. Nobody would lead until the next election. So proposals wait while raft's transfer runs, and
+// also for an election timeout from when m2 is told to campaign. They wait no longer than that. Otherwise an operator
+// who keeps requesting a transfer to a dead member would join one wait to the next.
 func (c *Core) handsOver(status *raft.BasicStatus) bool {
 	return status.LeadTransferee != raft.None || status.RaftState == raft.StateLeader && c.now < c.office.holdUntil
 }

@@ -17,9 +17,9 @@ import (
 //  2. The wal actor writes the snapshot record and a hard state that commits it. After a crash from here on, the next
 //     start finishes the install (FinishInstall). So raft acknowledges the snapshot, and appends the entries after
 //     it.
-//  3. The apply actor and the store switch to the snapshot, after the batches that they already have. Later entries
-//     are held until the store has published the snapshot. On a member without a state machine, the apply actor takes
-//     only the membership, and the file stays for the next start.
+//  3. The apply actor and the store switch to the snapshot, after the batches that they already have. Later entries are
+//     held until the store serves the snapshot's data. On a member that has no usable database (logonly.go), the apply
+//     actor takes only the membership, and the file stays for the next start.
 
 // onOfferSnapshot passes a leader's snapshot to raft, and responds whether raft has accepted it. Raft ignores a
 // snapshot that is out of date or that its log already covers.

@@ -10,12 +10,13 @@ import (
 	"troupe/raftactor/internal/placement"
 )
 
-// This file has the notes (placement.Note) that members exchange so that the leader can find a better leader. A note
-// is attached to a heartbeat or a heartbeat response, so it takes the same path as raft's messages. No note is
-// attached while no priority is set, all voters respond, and no leadership transfer is recent.
+// This file has the notes (placement.Note) that members exchange so that the leader can find a better leader. A note is
+// attached to a heartbeat or a heartbeat response, so it takes the same path as raft's messages. No note is attached
+// while no priority is set, all voters respond, and no leadership transfer is recent. The exception is a follower that
+// has no usable database (logonly.go), which reports that in its note.
 //
-// In raft, followers send each other no messages, and an open connection proves little. So while the leader asks for
-// a link check, the followers ping each other.
+// In raft, followers send each other no messages, and an open connection proves little. So the leader can ask for a
+// link check, during which the followers ping each other and report which voters respond.
 
 const (
 	// pingsPerElection is the number of pings per election timeout. With 3, a link survives the loss of two pings.
@@ -59,9 +60,9 @@ func (c *Core) runLinkCheck() {
 	}
 }
 
-// sendNote sends a ping or a pong, in the form of a heartbeat response. An older version of troupe passes a ping to
-// raft. That is harmless: on a follower, raft reads only the message's term, and ignores the message if that is the
-// current term.
+// sendNote sends a ping or a pong, with which two followers test the link between them. The message has the form of a
+// heartbeat response. An older version of troupe passes a ping to raft. That is harmless: on a follower, raft reads
+// only the message's term, and ignores the message if that is the current term.
 func (c *Core) sendNote(to proto.MemberID, n placement.Note) {
 	m := &raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: new(uint64(c.cfg.Member)), To: new(uint64(to)),
 		Term: new(max(1, uint64(c.term)))}
@@ -120,8 +121,10 @@ func (c *Core) readyToLead() bool {
 		(cfg.Serving == nil || cfg.Serving())
 }
 
-// takeNote processes the placement note of a message, and reports whether the message is a ping or a pong. Pings and
-// pongs must not be passed to raft, because a leader would mistake them for responses to its heartbeats.
+// takeNote processes the placement.Note that a heartbeat or a heartbeat response may carry for the choice of a better
+// leader. Other messages go to noticeTransfer. takeNote reports whether m is a ping or a pong, with which followers
+// test the links between them. Pings and pongs must not be passed to raft, because a leader would mistake them for
+// responses to its heartbeats.
 func (c *Core) takeNote(m *raftpb.Message) (consumed bool) {
 	kind := m.GetType()
 	if kind != raftpb.MsgHeartbeat && kind != raftpb.MsgHeartbeatResp {

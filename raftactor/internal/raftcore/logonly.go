@@ -7,14 +7,15 @@ import (
 	"troupe/proto"
 )
 
-// A member that has lost its state machine is log-only (Core.machineless) until it exits. It votes, appends and leads
-// as before, so the loss does not endanger the quorum. A log-only member differs in these ways:
-//   - Entries and snapshots count as applied once the apply actor has taken the membership from them. The store
-//     publishes nothing more, so the member runs none of a leader's periodic jobs and serves no read.
+// A member that has lost its state machine, and so has no usable database, is log-only (Core.machineless) until it
+// exits. It votes, appends and leads as before, so the loss does not endanger the quorum. A log-only member differs in
+// these ways:
+//   - Entries and snapshots count as applied once the apply actor has taken the membership from them. The store applies
+//     nothing more, so the member runs none of a leader's periodic jobs and serves no read.
 //   - It makes no snapshot. Its WAL is its only source for followers, so the whole WAL is kept and sent without a
 //     limit (retention.go), from wherever it overlaps a follower's log (overlap.go).
-//   - As the leader, it transfers leadership to a voter with a state machine as soon as such a voter has caught up.
-//     As a follower, it asks in its heartbeat responses not to be chosen as a transferee.
+//   - As the leader, it transfers leadership to a voter with a state machine once such a voter has caught up. As a
+//     follower, it asks in its heartbeat responses not to be chosen as a transferee.
 //   - If its WAL cannot bring some voter up to date, and no voter with a state machine has caught up, it transfers
 //     leadership to another log-only voter.
 
@@ -23,8 +24,9 @@ type (
 	// dropped.
 	MachineLost struct{}
 
-	// Skipped reports that the apply actor, which has no state machine, has finished with all entries up to Index. The
-	// apply actor sends it in lane Control, after the ConfChanged messages of these entries. It is never dropped.
+	// Skipped reports that the apply actor has finished with all entries up to Index, on a member that has no usable
+	// database. The apply actor took only the membership from them. It sends Skipped in the mailbox's priority lane,
+	// Control, after the ConfChanged messages of these entries. Skipped is never dropped.
 	Skipped struct{ Index proto.Index }
 
 	// NoteLogOnly logs that a log-only leader transfers leadership to Member or, if Stranded is set, that it cannot
@@ -39,8 +41,9 @@ func (*MachineLost) raftMessage() {}
 func (*Skipped) raftMessage()     {}
 func (NoteLogOnly) effect()       {}
 
-// onMachineLost makes this member log-only. It asks the apply actor for a Skipped message that covers the batches
-// that the store was already given, because the store will never publish them.
+// onMachineLost makes this member log-only: it keeps voting and appending, but has no usable database. The store will
+// never report the batches that it was already given as applied. So onMachineLost asks the apply actor for a Skipped
+// message, which makes the Core count them as done.
 func (c *Core) onMachineLost() {
 	if c.machineless {
 		return

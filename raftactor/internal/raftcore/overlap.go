@@ -7,13 +7,14 @@ import (
 	"troupe/raftactor/internal/walactor"
 )
 
-// overlapSearch searches for an entry that is both in a follower's log and in a log-only leader's WAL.
+// overlapSearch searches for an entry that is both in a follower's log and in the WAL of a log-only leader, which is a
+// leader without a usable database.
 //
-// A backfill normally begins at the follower's commit index. The leader's WAL may begin a little later, for example
-// at a snapshot that the leader once received. The follower may hold the entry at that later index without knowing
-// that it is committed. An ordinary leader sends a snapshot in this case. A log-only leader has no snapshot, so it
-// does a binary search: an entry that it cannot read from its WAL is too old, and an entry that the follower rejects
-// is too new.
+// A backfill, the sending of old entries from the WAL, normally begins at the follower's commit index. The leader's WAL
+// may begin a little later, for example at a snapshot that the leader once received. The follower may hold the entry at
+// that later index without knowing that it is committed. An ordinary leader sends a snapshot in this case. A log-only
+// leader has no snapshot, so it does a binary search: an entry that it cannot read from its WAL is too old, and an
+// entry that the follower rejects is too new.
 type overlapSearch struct {
 	// low and high bound the indexes of the entries that both logs may hold, inclusively.
 	low, high uint64

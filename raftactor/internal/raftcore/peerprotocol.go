@@ -23,9 +23,9 @@ type (
 		Delivered bool
 	}
 
-	// OfferSnapshot offers raft a MsgSnap whose database is durable and has been checked. Offers are sent in lane
-	// Control, one at a time. Taken gets exactly one response. If that is true, raft installs the snapshot, and the
-	// sender of the offer must leave the database file alone.
+	// OfferSnapshot offers raft a MsgSnap whose database is durable and has been checked. Offers are sent one at a time,
+	// in the mailbox's priority lane, Control. Taken gets exactly one response. If that is true, raft installs the
+	// snapshot, and the sender of the offer must leave the database file alone.
 	OfferSnapshot struct {
 		Message *raftpb.Message
 		Install *proto.Install

@@ -30,8 +30,9 @@ type PlacementConfig struct {
 // transferContext is the context that raft puts into the vote requests of a leadership transferee.
 const transferContext = "CampaignTransfer"
 
-// stayNoteGap limits the log messages of a leader that keeps leadership for the sake of its clients. The leader logs
-// this again only after the reason has been absent for stayNoteGap.
+// stayNoteGap limits the log messages of a leader that keeps leadership although another voter reaches more voters,
+// because a transfer would slow down most calls. The leader logs this again only after the reason has been absent for
+// stayNoteGap.
 const stayNoteGap = time.Minute
 
 // placer is the state of placement. Times are in ticks.
@@ -137,9 +138,9 @@ func (c *Core) sampleLoad() {
 	d.recentlyForwarded = d.forwardedWindow.Observe(c.now, c.cfg.ElectionTicks, d.forwarded)
 }
 
-// countForwarded counts the proposals of a member that reports no load, which is a learner or an etcd member. The
-// count serves as that member's load. It counts only during a link check, because no member reports its load at other
-// times.
+// countForwarded counts the proposals of a member that does not report its number of client calls (placement.Load),
+// such as a learner or an etcd member. The count stands in for that number. It counts only while the leader asks the
+// followers to check their links, because no member reports its calls at other times.
 func (c *Core) countForwarded(m *raftpb.Message) {
 	if p := &c.placer; p.plan.LinkCheck && !p.reports[proto.MemberID(m.GetFrom())].Load.Known {
 		p.load.forwarded += uint64(len(m.GetEntries()))
@@ -184,8 +185,9 @@ func (c *Core) placementView() *placement.View {
 	return v
 }
 
-// noticeTransfer checks whether m belongs to a leadership transfer, which an etcd leader may have begun too. If so,
-// it resets the election back-off, and begins the pause during which placement does not move leadership again.
+// noticeTransfer checks whether m belongs to a leadership transfer, which an etcd leader may have begun too. If so, it
+// resets the count of leader pauses that delays campaigns (electionbackoff.go). It also begins the placement.Pause,
+// during which leadership is not moved to a better voter.
 func (c *Core) noticeTransfer(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgTimeoutNow || m.GetType() == raftpb.MsgVote && string(m.GetContext()) == transferContext {
 		c.patience = electionBackoff{}

@@ -12,8 +12,9 @@ import (
 // probeFreeBytes is the size up to which an append may be repeated at any rate, because it fits into a few packets.
 const probeFreeBytes = 4 << 10
 
-// largeAppend describes the last append above probeFreeBytes that was sent to a follower. It is forgotten when there
-// is a sign that the append was lost. See repeatsProbe, which also defines a check.
+// largeAppend describes the last append above probeFreeBytes that was sent to a follower. While it is remembered,
+// repeatsProbe replaces raft's copies of that append by checks, which are appends with only the entries not sent yet.
+// It is forgotten when there is a sign that the append was lost.
 type largeAppend struct {
 	term, after uint64
 	// last and lastTerm identify the last entry that was sent, in the large append or in a later check.
@@ -60,8 +61,10 @@ func (c *Core) repeatsProbe(m *raftpb.Message) bool {
 	return false
 }
 
-// noteLostProbe forgets a large append if the follower rejects that append or one of its checks, so that raft can
-// send the entries again. A rejection of another index is ignored, because it may be older than the large append.
+// noteLostProbe forgets the record of a large append, which makes repeatsProbe suppress copies of that append, so that
+// raft can send the entries again. It does so if the follower rejects the large append, or one of the shortened appends
+// that were sent in place of the copies. A rejection of another index is ignored, because it may be older than the
+// large append.
 func (c *Core) noteLostProbe(m *raftpb.Message) {
 	from := proto.MemberID(m.GetFrom())
 	if m.GetType() == raftpb.MsgAppResp && m.GetReject() &&

@@ -14,10 +14,10 @@ import (
 // leader lets expire. But at that point raft has announced the commit of the removal only once, and the other members
 // may depend on that announcement.
 //
-// Suppose m1 leads m2 and removes itself, and the announcement is lost. m2 still counts two voters, and asks m1 for
-// its vote for ever. So m1 keeps the heartbeats that raft would have sent just before it stepped down, and repeats
-// them while it keeps running. To the receiver they are late copies of one message, which raft's safety proof covers.
-// They have no read context, and m1 has stepped down, so the responses confirm nothing.
+// Suppose m1 leads m2 and removes itself, and the announcement is lost. m2 still counts two voters, and asks m1 for its
+// vote for ever. So m1 keeps the heartbeats that raft would have sent just before it stepped down, and repeats them for
+// up to lastHeartbeatElections election timeouts. To the receiver they are late copies of one message, which raft's
+// safety proof covers. They have no read context, and m1 has stepped down, so the responses confirm nothing.
 //
 // A member that lacks the removal's entry gets no such heartbeat, because the heartbeat could only delay its vote. A
 // member that has applied the removal rejects all messages from m1.

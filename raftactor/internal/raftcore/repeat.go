@@ -22,12 +22,13 @@ import (
 // append the first copy in term 5, but no majority accepts that append any more.
 //
 // The mark is the message's Term field, which a MsgProp otherwise lacks. That keeps step 1 true if m1 restarts as
-// another program while the message is in flight. Every older version of troupe drops such a message as invalid. etcd
-// passes the message to raft. Raft ignores it in a later term, and drops it in the same term, because that term has
-// lost its leader.
+// another program while the message is in flight. A version of troupe that predates the mark drops such a message as
+// invalid. etcd passes the message to raft. Raft ignores it in a later term, and drops it in the same term, because
+// that term has lost its leader.
 //
 // A leader that runs an older troupe would drop every marked write. So a follower marks writes only in a term whose
-// leader has announced that it accepts them. An unmarked write may be relayed into any term, and is never repeated.
+// leader has announced that it accepts them. A write that was forwarded without the mark may be relayed into any term,
+// so it is never repeated once it may have arrived.
 //
 // A snapshot from the leader breaks step 2, so installing one fails all writes that are in flight (install.go).
 
@@ -45,9 +46,9 @@ func fromLeader(m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgApp || m.GetType() == raftpb.MsgHeartbeat
 }
 
-// announce sets Reject in an append or a heartbeat, to tell the follower that this leader accepts proposals marked
-// with a term. Raft, and so etcd, neither sets nor reads Reject in these messages. Appends carry the flag too,
-// because a follower may forward proposals before the first heartbeat of a term.
+// announce sets Reject in an append or a heartbeat, to tell the follower that this leader accepts a MsgProp whose Term
+// is set, which restricts its proposals to that term. Raft, and so etcd, neither sets nor reads Reject in these
+// messages. Appends carry the flag too, because a follower may forward proposals before the first heartbeat of a term.
 func announce(m *raftpb.Message) {
 	if fromLeader(m) {
 		m.Reject = new(true)
@@ -61,8 +62,9 @@ func (r *repeats) noteAnnouncement(m *raftpb.Message) {
 	}
 }
 
-// repeatable reports whether the proposal may be proposed again under another leader. A membership change and a
-// request that is bound to a term may not, because they were decided on facts that another leader may have changed.
+// repeatable reports whether the proposal may be proposed again under another leader. A membership change and a request
+// that only the leader of one term may propose (Propose.Term) may not, because they were decided on facts that another
+// leader may have changed.
 func (m *Propose) repeatable() bool { return m.change == nil && m.Term == 0 }
 
 // noteAttempt records that the proposal has been passed to raft or sent to the leader. term is the only term in which
@@ -75,9 +77,10 @@ func (m *Propose) noteAttempt(term proto.Term) {
 	}
 }
 
-// forwardMarked sends a follower's queued proposals to the leader, marked with the current term. It does nothing
-// unless that leader has announced that it accepts marked proposals. The message bypasses raft, which refuses to send
-// a MsgProp with a term.
+// forwardMarked sends a follower's queued proposals to the leader, marked with the current term in the message's Term
+// field. Only the leader of that term may append them, which makes it safe to repeat them if they are lost.
+// forwardMarked does nothing unless that leader has announced that it accepts marked proposals. The message bypasses
+// raft, which refuses to send a MsgProp with a term.
 func (c *Core) forwardMarked(status *raft.BasicStatus) {
 	p, term := &c.proposals, proto.Term(status.GetTerm())
 	if c.repeats.announcedIn != term || len(p.queued) == 0 {

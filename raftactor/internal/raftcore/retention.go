@@ -21,8 +21,10 @@ func (RetainLog) effect() {}
 // it could send instead.
 const wholeLog = math.MaxInt64 / 2
 
-// catchUpBytes returns how many bytes of the WAL are kept so that the member id can catch up. Usually that is at most
-// the size of a snapshot, because a member that lacks more would be sent a snapshot.
+// catchUpBytes returns how many bytes of the WAL are kept so that the member id can catch up. The basic limit is
+// Config.CatchUpBytes or the size of a snapshot, whichever is less, because a member that lacks more would be sent a
+// snapshot. More may be kept for a follower that has stayed live since it was served from the log in memory, and for a
+// follower that has just been sent a snapshot. If this member has no usable database, there is no limit.
 func (c *Core) catchUpBytes(id proto.MemberID) int64 {
 	if c.machineless {
 		return wholeLog
@@ -40,10 +42,11 @@ func (c *Core) catchUpBytes(id proto.MemberID) int64 {
 	return bytes
 }
 
-// backlogBytes returns how many bytes of the WAL may be sent to the member id, which lacks the given number of
-// entries. If the member lacks more bytes, it gets a snapshot. Normally the smaller of the two is sent. But up to
-// Config.CatchUpEntries entries are preferred even to a smaller snapshot, as in etcd, because a snapshot needs disk
-// space for a second database and can cancel the member's watches. etcd is true if the member runs etcd.
+// backlogBytes returns how many bytes of the WAL may be sent to the member id, which lacks the given number of entries.
+// If the member lacks more bytes, it gets a snapshot. Normally the entries are sent only if they are no larger than a
+// snapshot, and within Config.CatchUpBytes. But up to Config.CatchUpEntries entries, within a byte limit, are preferred
+// even to a smaller snapshot, as in etcd, because a snapshot needs disk space for a second database and can cancel the
+// member's watches. etcd is true if the member runs etcd.
 func (c *Core) backlogBytes(id proto.MemberID, entries uint64, etcd bool) int64 {
 	if _, ok := c.catchUp.snapshots[id]; ok || c.machineless {
 		return c.catchUpBytes(id)
@@ -101,9 +104,10 @@ func (c *Core) retainLog() {
 	}
 }
 
-// retention returns the part of the WAL that other members may need. A leader computes it from the followers'
-// progress. A follower does not know that progress, but may be the next leader. So it keeps what it has, within the
-// byte limit, while there is no leader or a member is unreachable. A log-only member always keeps its whole WAL.
+// retention returns the part of the WAL that other members may need. A leader computes it from the followers' progress.
+// A follower does not know that progress, but may be the next leader. So it keeps what it has, up to catchUpBytes,
+// while there is no leader or a member is unreachable. A member without a usable database always keeps its whole WAL,
+// because it cannot send a snapshot.
 func (c *Core) retention() walactor.Retain {
 	if c.machineless {
 		return walactor.Retain{Bytes: wholeLog}

@@ -18,7 +18,8 @@ import (
 //
 // Suppose m2 has elected m3 in term 3. m3 appends entry 51, and is cut off. m2 forgets its vote and elects m1 in term
 // 3, and m1 commits a different entry 51. When m3 is back, it would apply its own entry 51. The comparison of the
-// members' data comes too late to prevent this, because it sees only what has been applied. So these rules hold:
+// members' databases (datastatus.go) comes too late to prevent this, because it sees only what has been applied. So
+// these rules hold:
 //   - A member that follows one leader drops the messages of another leader of the same term. Its responses would let
 //     m3 commit entries and serve reads.
 //   - A member exits if one of its uncommitted entries differs from the leader's entry with the same index and term.
@@ -70,8 +71,9 @@ func (c *Core) attachChecksum(m *raftpb.Message) {
 	}
 }
 
-// noteMatch records that a follower has accepted an append, after which attachChecksum sends it no more checksums.
-// From there on, the follower gets every entry, and itself compares the entries that it already has.
+// noteMatch records that a follower has accepted an append, after which attachChecksum stops adding the checksum of the
+// preceding entry to that follower's appends. The checksum reveals two different entries with the same index and term.
+// From the accepted append on, the follower gets every entry, and itself compares the entries that it already has.
 func (c *Core) noteMatch(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgAppResp && !m.GetReject() && c.leads() && m.GetTerm() == uint64(c.term) {
 		c.office.matched[proto.MemberID(m.GetFrom())] = true

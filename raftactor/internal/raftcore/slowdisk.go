@@ -14,8 +14,8 @@ import (
 //   - A leader transfers leadership if its disk has completed nothing for a long time, while the other voters commit
 //     without it, and much faster. Raft's CheckQuorum does not notice the leader's own disk. If the other voters
 //     cannot commit, the leader stays, because they could not elect a new leader either.
-//   - A disk that has completed nothing for the request timeout is stalled. Requests are then rejected instead of
-//     timing out.
+//   - A disk that has completed nothing for the request timeout is stalled. New requests are then rejected instead of
+//     timing out, except for the reads of a sole voter, which need no disk.
 
 const (
 	// stepDownElections is for how many election timeouts a leader's disk must have completed nothing before the leader
@@ -92,8 +92,9 @@ func (c *Core) diskFull() bool {
 	return c.room.Full || !c.machineless && c.cfg.DatabaseFull != nil && c.cfg.DatabaseFull()
 }
 
-// reportDisk sets Reject in a heartbeat response if this follower's disk is so full or slow that, as the leader, it
-// would transfer leadership. Raft, and so etcd, neither sets nor reads Reject in this type of message.
+// reportDisk sets Reject in a heartbeat response if this follower's disk is full, or has completed none of its pending
+// work for stepDownElections election timeouts. The leader then avoids this follower as a transferee. Raft, and so
+// etcd, neither sets nor reads Reject in this type of message.
 func (c *Core) reportDisk(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgHeartbeatResp &&
 		(c.diskFull() || c.diskSilence() >= stepDownElections*c.cfg.ElectionTicks) {
@@ -129,9 +130,9 @@ func (c *Core) leavesForSpace() bool {
 	return c.diskFull() && (c.term == d.fullTerm || c.now >= d.fullAt+d.fullPause)
 }
 
-// noteFullLeader records a leadership transfer because of a full disk. Each time leadership comes back to this
-// member, the pause before the next such transfer doubles. Otherwise leadership could move back and forth with a peer
-// that does not report its own full disk, and each new leader extends every lease.
+// noteFullLeader records a leadership transfer because of a full disk. Each time leadership comes back to this member
+// while its disk stays full, the pause before the next such transfer doubles. Otherwise leadership could move back and
+// forth with a peer that does not report its own full disk, and each new leader extends every lease.
 func (c *Core) noteFullLeader(proto.MemberID) {
 	d := &c.disk
 	if c.term != d.fullTerm {
