@@ -16,9 +16,9 @@ const learnerAdvice = "this member is a learner; name a voting member in --endpo
 
 const permissionDenied = "etcdserver: permission denied"
 
-// certificateRemedy is the advice for "permission denied" if the user has passed --cert. In such a cluster, root may
-// have no password. The suggested command is not in quotes, because CompleteSuggestions would otherwise add the denied
-// user's certificate to it.
+// certificateRemedy is the advice for "permission denied" if the user has passed --cert. In a cluster that uses client
+// certificates, root may have no password. The suggested command is not in quotes, because CompleteSuggestions adds the
+// current connection flags to each quoted command, and those include the denied user's certificate.
 const certificateRemedy = "use another --user or --cert; administration needs the root role. With root's " +
 	"certificate, as from admin.env, this grants a key: troupectl role grant-permission ROLE readwrite KEY"
 

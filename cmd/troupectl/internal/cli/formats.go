@@ -31,8 +31,8 @@ func Offer(cmd *cobra.Command, further ...string) *cobra.Command {
 	return cmd
 }
 
-// checkFormat returns an error if the command does not support the format of -w. It runs before the command, so that a
-// write is not made and then reported as failed.
+// checkFormat returns an error if the command does not support the format of -w, or if -w protobuf would write to a
+// terminal. It runs before the command, so that a write is not made and then reported as failed.
 func (e *Env) checkFormat(cmd *cobra.Command) error {
 	offered := slices.DeleteFunc(slices.Clone(formats), func(format string) bool {
 		return !slices.Contains(commonFormats, format) && !annotated(cmd, format)

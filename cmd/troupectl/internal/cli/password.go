@@ -54,8 +54,8 @@ func (voidToken) RequireTransportSecurity() bool { return false }
 
 // withoutLogin connects to a member that cannot process a login, for example because it has no quorum. The client sends
 // the name and the password with each call, and a troupe member checks them locally. etcd ignores them, but returns its
-// status to a client with a certificate. If etcd rejects the client as anonymous, withoutLogin returns found as the
-// error.
+// status to a client with a certificate. The argument found is the result of probing the member. It is returned as the
+// error if the connection fails, or if etcd rejects the client as anonymous.
 func (e *Env) withoutLogin(ctx context.Context, found *Finding) (*clientv3.Client, error) {
 	config, err := e.configure(ctx, clientv3.Config{Endpoints: []string{found.endpoint}})
 	if err != nil {

@@ -46,7 +46,8 @@ func FlagWords(f *pflag.Flag) (words []string) {
 }
 
 // Connects reports whether the global flag f must be included in a printed command, so that the command connects as
-// this one does when it is run in another shell. That includes a flag whose value came from an ETCDCTL_* variable.
+// this one does when it is run in another shell. That includes a flag whose value came from an ETCDCTL_* variable. It
+// is false for the password and the token, which must not be printed.
 func (e *Env) Connects(f *pflag.Flag) bool {
 	switch {
 	case !slices.Contains(connectionFlags, f.Name):
@@ -74,7 +75,8 @@ func (e *Env) CommandLine(arguments string) string {
 }
 
 // CompleteSuggestions finds each quoted troupectl command in message, and adds the connection and backup flags from the
-// running command's own command line. It does not add values from environment variables, because those still apply in
+// running command's own command line. A command gets only the flags that it accepts and lacks, and no connection flags
+// if it works offline. CompleteSuggestions does not add values from environment variables, because those still apply in
 // the user's shell.
 func CompleteSuggestions(running *cobra.Command, message string) string {
 	return suggestion.ReplaceAllStringFunc(message, func(quoted string) string {

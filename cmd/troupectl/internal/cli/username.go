@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// UserName returns the user that this client acts as: the name from --user, or else the name in the token, or else the
-// certificate's common name. It returns "" if there is none. It verifies neither the token nor the certificate.
+// UserName returns the user that this client acts as: the name from --user, or else the name in the token of
+// --auth-jwt-token, or else the certificate's common name. It returns "" if there is no name, or if the token is not a
+// JWT. It verifies neither the token nor the certificate.
 func (e *Env) UserName() string {
 	if e.user != "" {
 		return e.user
