@@ -83,12 +83,13 @@ func (d *Dir) Adopt(hosts []HostFiles) (changes []string, _ error) {
 	return changes, errors.Join(d.saveMembers(), d.readSettings(d.Members))
 }
 
-// finishRevocations completes the revocations of members that the lost copy of the directory had begun.
+// finishRevocations completes the revocations of members that were begun with a newer copy of the cluster directory,
+// which has been lost since.
 //
 // Suppose that the lost copy revoked m3. The hosts get the revocation of m3's server certificate at once, but the
 // revocation of its peer certificate only after m3 has been removed from the cluster. If the copy was lost in between,
-// Adopt finds only the first revocation. So finishRevocations revokes each member whose only unrevoked certificate is
-// its peer certificate.
+// Adopt finds only the first revocation on the hosts. So finishRevocations revokes each member whose only unrevoked
+// certificate is its peer certificate.
 func (d *Dir) finishRevocations() (changes []string, _ error) {
 	for _, m := range slices.Clone(d.Members) {
 		if held := d.Held(m.Name); len(held) == 1 && held[0].Kind == Peer && d.CheckRevoking(m.Name) == nil {

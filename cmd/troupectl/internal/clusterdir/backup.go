@@ -82,9 +82,10 @@ func checkServiceDir(dir string) error {
 	return nil
 }
 
-// createBackup generates the backup's encryption key, copies the bucket's credentials into the directory, and adds the
-// backup to the settings. Public keys that the operator has given in backup-encrypt-to are kept beside the generated
-// key, so their secret keys can decrypt the backup too.
+// createBackup generates the backup's encryption key, copies any credentials for the bucket into the cluster directory,
+// and adds the continuous backup to the settings. It does nothing if setup has no BackupURL. Public keys that the
+// operator has given in backup-encrypt-to are kept beside the generated key, so their secret keys can decrypt the
+// backup too.
 func (d *Dir) createBackup(setup Setup) error {
 	if setup.BackupURL == "" {
 		return nil
@@ -119,7 +120,8 @@ func (d *Dir) createBackup(setup Setup) error {
 func (d *Dir) BackupURL() string { return d.settings.text(keyBackupURL) }
 
 // BackupKeyIsUnused reports whether a member with these settings encrypts its backup only to other keys than the
-// directory's backup.key. That need not be a mistake, because the operator may keep the other secret keys elsewhere.
+// cluster directory's backup.key. That need not be a mistake, because the operator may keep the other secret keys
+// elsewhere. The result is false if backup.key cannot be read.
 func (d *Dir) BackupKeyIsUnused(s planner.Settings) bool {
 	identities, _ := continuous.ReadIdentities(d.BackupKey()) // the operator may keep backup.key offline
 	recipients := s.Text(keyEncryptTo)

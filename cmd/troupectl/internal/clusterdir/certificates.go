@@ -62,8 +62,8 @@ type Certificate struct {
 }
 
 // Certificates returns the two CAs, followed by one certificate for each name and kind. That is the newest unrevoked
-// certificate, or the newest of all if every one is revoked. After Adopt, an unrevoked certificate can be older than a
-// revoked one.
+// certificate, or the newest of all if every one is revoked. After Adopt has merged in what a lost copy of the cluster
+// directory had issued, an unrevoked certificate can be older than a revoked one.
 func (d *Dir) Certificates() []Certificate {
 	var authorities, leaves []Certificate
 	for _, a := range []*authority{d.clientCA, d.peerCA} {
@@ -282,9 +282,9 @@ func (d *Dir) issue(c Certificate, days int) error {
 	return writeFile(filepath.Join(d.folder(c), c.Kind.CertFile()), encodeCertificates(issued), publicMode)
 }
 
-// Renew issues a new certificate for each one that Held returns for the names. If names is a single member, further
-// adds addresses to that member's certificates. The private keys do not change, so a host never has a certificate with
-// the wrong key while the files are being delivered.
+// Renew issues a successor for each unrevoked certificate of the named members and clients, or of all of them if names
+// is empty. further lists addresses to add to the certificates, and is allowed only if names is a single member. The
+// private keys do not change, so a host never has a certificate with the wrong key while the files are being delivered.
 func (d *Dir) Renew(names, further []string, days int) error {
 	for _, name := range names {
 		if len(d.Held(name)) == 0 {

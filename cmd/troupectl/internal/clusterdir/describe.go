@@ -20,8 +20,8 @@ import (
 	"troupe/cmd/troupectl/internal/planner"
 )
 
-// Describe returns the part of the planner's input that comes from the cluster directory. The result has one Host for
-// each member, with only the address and the desired state filled in.
+// Describe returns the cluster directory's part of the input for the planner, which decides the steps of `troupectl
+// apply`. The result has one Host for each member, with only the address and the desired state filled in.
 func (d *Dir) Describe() (planner.World, error) {
 	dir := planner.Directory{Token: d.Token, Issued: map[string]bool{}, Record: d.record,
 		Lists: describeFiles(d.lists())}
@@ -111,10 +111,11 @@ var leftover = regexp.MustCompile(`^[.#]|~$|^troupe\.yaml`)
 
 // memberFiles returns the files that belong in a member's /etc/troupe, by name, except troupe.yaml.
 //
-// The files in members/NAME/ take precedence, because a rotation of the CAs begins by editing them. If that folder
-// lacks a certificate or a revocation list, for example because the folder was deleted, the file is rebuilt from ca/.
-// Private keys cannot be rebuilt. A revocation list in ca/ overrides the folder's list from the same issuer, because a
-// failed `cert revoke` may not have updated the folder.
+// The files in members/NAME/ of the cluster directory normally take precedence, because a rotation of the CAs begins by
+// editing them. If that folder lacks a certificate or a revocation list, for example because the folder was deleted,
+// the file is rebuilt from ca/. Private keys cannot be rebuilt. A revocation list in ca/ overrides the folder's list
+// from the same issuer, because a failed `cert revoke` may not have updated the folder. If the shared settings use the
+// directory's file with the access keys of the backup's bucket, that file overrides the folder's copy too.
 func (d *Dir) memberFiles(m Member) (map[string][]byte, error) {
 	files := d.lists()
 	files[CAFile] = encodeCertificates(d.clientCA.certificate)
@@ -150,9 +151,10 @@ func (d *Dir) memberFiles(m Member) (map[string][]byte, error) {
 	return files, nil
 }
 
-// Content returns the bytes of the file that a planner.Step describes as f. If f has no Digest, it is a peer revocation
-// list with only some of the revocations, which Content signs anew. For a revoked member, the argument member is "",
-// and only revocation lists are available.
+// Content returns the bytes of the file called name that `troupectl apply` is about to deliver to a member's host. f
+// describes the expected content. If f has no Digest, the file is a peer revocation list with only the serial numbers
+// f.Serials, which Content signs anew. For a revoked member, the argument member is "", and only revocation lists are
+// available.
 func (d *Dir) Content(member, name string, f planner.File) ([]byte, error) {
 	if f.Digest == "" {
 		der, err := d.peerCA.partialCRL(f.Serials, d.now)
@@ -174,8 +176,8 @@ func (d *Dir) Content(member, name string, f planner.File) ([]byte, error) {
 	return files[name], nil
 }
 
-// partialCRL signs a revocation list that contains only the given serial numbers, and returns it in DER. apply uses it
-// to hold back the revocation of a member that has not been removed from the cluster yet.
+// partialCRL signs a revocation list that contains only the given serial numbers, and returns it in DER. `troupectl
+// apply` uses it to hold back the revocation of a member that has not been removed from the cluster yet.
 func (a *authority) partialCRL(serials []string, now time.Time) ([]byte, error) {
 	key, err := a.signer(now)
 	if err != nil {

@@ -1,5 +1,6 @@
 // Package clusterdir reads and writes the cluster directory, which `troupectl init` creates on the administrator's
-// machine. The directory holds a cluster's CAs, certificates and settings. The package opens no network connection.
+// machine. The directory holds a cluster's CAs, certificates and settings. The package opens no network connection. In
+// the list below, apply is `troupectl apply`, which delivers the files to the members' hosts.
 //
 //	admin.env           variables for troupectl and etcdctl, with root's certificate
 //	settings.yaml       the settings of all members
@@ -10,7 +11,7 @@
 //	backup-s3           the access keys of the backup's bucket
 //	before-troupe.db    a snapshot of etcd, taken before apply stopped the first etcd member
 //	steps.txt           the setup steps that init has printed
-//	ca/                 both CAs, the certificates that they have signed or revoked, cluster.json, and unseenFile
+//	ca/                 client and peer CA, issued and revoked certificates, cluster.json, unseen (see serials.go)
 //	members/NAME/       the files for a member's /etc/troupe
 //	clients/NAME/       a client's certificate and key, and the CA's certificate
 //	revoked/            the folders of revoked members and clients
@@ -179,8 +180,8 @@ func (d *Dir) fill(setup Setup, days int) (err error) {
 // Open opens a directory that Create has filled.
 func Open(path string, now time.Time) (*Dir, error) { return open(path, now, fileutil.LockFile) }
 
-// OpenWhole is the variant of Open that apply uses. It also reads the settings files and the record of earlier runs of
-// apply. If another process has locked the directory, OpenWhole fails instead of waiting.
+// OpenWhole is the variant of Open that `troupectl apply` uses. It also reads the settings files and the record of
+// earlier runs of apply. If another process has locked the directory, OpenWhole fails instead of waiting.
 func OpenWhole(path string, now time.Time) (*Dir, error) {
 	d, err := open(path, now, fileutil.TryLockFile)
 	if errors.Is(err, fileutil.ErrLocked) {

@@ -53,9 +53,10 @@ func (d *Dir) MissingEtcdFiles(m Member) []string {
 		})
 }
 
-// inheritEtcdFiles copies missing etcd-* files into the folder of a joining member. Files that all members share, such
-// as CA certificates, come from another member's folder. The member's own certificates and keys come from the folder of
-// a revoked member at the same address, if there is one.
+// inheritEtcdFiles copies missing etcd-* files into the folder of a joining member. Those are the copies of etcd's
+// certificates and keys that a cluster keeps using after it was taken over from etcd. Files that all members share,
+// such as CA certificates, come from another member's folder. The member's own certificates and keys come from the
+// folder of a revoked member at the same address, if there is one.
 func (d *Dir) inheritEtcdFiles(m Member) error {
 	predecessor := d.revokedFolderAt(m.Host)
 	for _, name := range d.MissingEtcdFiles(m) {
@@ -98,9 +99,9 @@ func (d *Dir) revokedFolderAt(address string) string {
 	return ""
 }
 
-// checkFormerAddress guards against an outdated settings-NAME.yaml. Suppose that m3, which came from etcd, was revoked,
-// and that a new m3 joins at another address. If settings-m3.yaml still contains the old address, checkFormerAddress
-// returns an error.
+// checkFormerAddress guards against an outdated settings-NAME.yaml, the file with one member's own settings. Suppose
+// that m3, which came from etcd, was revoked, and that a new m3 joins at another address. If settings-m3.yaml still
+// contains the old address, checkFormerAddress returns an error.
 func (d *Dir) checkFormerAddress(m Member) error {
 	text, _ := os.ReadFile(d.OwnSettingsFile(m.Name)) // a missing file contains no old address
 	for address, h := range d.FromEtcd.Hosts {
@@ -113,8 +114,9 @@ func (d *Dir) checkFormerAddress(m Member) error {
 	return nil
 }
 
-// checkEtcdFiles checks the etcd-* certificates and keys in a member's folder, which the operator renews by hand. It
-// returns an error if the member could not start with them, or if its peers would reject its certificate.
+// checkEtcdFiles checks the etcd-* certificates and keys in a member's folder. Those are copies of the TLS files of the
+// etcd cluster that was taken over, and the operator renews them by hand. checkEtcdFiles returns an error if the member
+// could not start with them, or if its peers would reject its certificate.
 func (d *Dir) checkEtcdFiles(m Member, folders map[string]map[string][]byte) error {
 	files := folders[m.Name]
 	refuse := func(name string, err error) error {

@@ -16,9 +16,10 @@ import (
 	"troupe/proto/urltext"
 )
 
-// A directory made by `init --from-etcd` has its own CAs and certificates like any other cluster directory, but apply
-// uses them only to recognize which member a host belongs to. For TLS, the members use copies of etcd's certificates
-// and keys. The private key of the CA that signed those stays with the operator, outside the directory.
+// A directory made by `init --from-etcd` has its own CAs and certificates like any other cluster directory, but
+// `troupectl apply` uses them only to recognize which member a host belongs to. For TLS, the members use copies of
+// etcd's certificates and keys. The private key of the CA that signed those stays with the operator, outside the
+// directory.
 
 // The sections of troupe.yaml that have the TLS settings.
 const (
@@ -82,7 +83,8 @@ func CreateFromEtcd(path string, etcd EtcdCluster, now time.Time) (*Dir, error) 
 }
 
 // divideSettings writes the settings on which all members agree to settings.yaml, and the remaining settings to each
-// member's settings-NAME.yaml. The first member's TLS sections become the default that Render writes, so that a member
+// member's settings-NAME.yaml. A setting that belongs to one member or host, such as a listen address, never goes to
+// settings.yaml. The first member's TLS sections become the default in each generated troupe.yaml, so that a member
 // which joins later gets them too.
 func (d *Dir) divideSettings(members []EtcdMember) error {
 	d.settings, d.own = Settings{}, map[string]Settings{}
@@ -121,9 +123,10 @@ func (d *Dir) divideSettings(members []EtcdMember) error {
 	return writeFile(d.SettingsFile(), append([]byte(settingsHeader), d.settings.encode()...), secretMode)
 }
 
-// bindsOneHost reports whether key is a listen-* setting with a specific IP address, which other hosts do not have.
-// Such a setting must stay out of settings.yaml, or a member that joins later would get it. With several members the
-// values differ anyway, but in a one-member cluster only this check detects the case.
+// bindsOneHost reports whether key is a listen-* setting with an IP address that other hosts do not have, which is any
+// but a loopback or wildcard address. Such a setting must stay out of the shared settings.yaml, or a member that joins
+// later would get it. With several members the values differ anyway, but in a one-member cluster only this check
+// detects the case.
 func bindsOneHost(key string, s Settings) bool {
 	urls := strings.Split(s.text(key), ",")
 	return strings.HasPrefix(key, "listen-") && slices.ContainsFunc(urls, func(text string) bool {

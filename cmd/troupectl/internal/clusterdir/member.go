@@ -174,10 +174,11 @@ func memberURL(plain bool, host string, port uint16) string {
 	return scheme + net.JoinHostPort(host, strconv.Itoa(int(port)))
 }
 
-// listenURLs returns the values of listen-client-urls and listen-peer-urls. Unless Host is a loopback address, it
-// listens on 0.0.0.0 in two cases:
+// listenURLs returns the values of listen-client-urls and listen-peer-urls. Unless Host is a loopback address, the
+// member listens on 0.0.0.0 in two cases:
 //   - Host is a name, which cannot be bound. Both ports then use 0.0.0.0.
-//   - The member has Further addresses, which may belong to a load balancer. The client port then uses 0.0.0.0.
+//   - The member has additional addresses in m.Further, which may belong to a load balancer. The client port then uses
+//     0.0.0.0.
 func (m Member) listenURLs() (client, peer string) {
 	const all = "0.0.0.0" // a listener on this address accepts IPv6 too
 	switch {

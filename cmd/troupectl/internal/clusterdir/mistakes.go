@@ -49,8 +49,9 @@ func (l RevocationList) section(s planner.Settings) (section Settings) {
 	return section
 }
 
-// mistakes returns a message, with the fix, for each operator error in a member's settings. apply does not deliver
-// settings with such an error. The daemon would start with most of them, but would not do what the operator meant.
+// mistakes returns a message, with the fix, for each operator error in a member's settings. `troupectl apply` does not
+// deliver settings with such an error. The daemon would start with most of them, but would not do what the operator
+// meant.
 func (d *Dir) mistakes(m Member, s planner.Settings) []string {
 	own := d.OwnSettingsFile(m.Name)
 	found := slices.Concat(d.misread[d.SettingsFile()], d.misread[own], valueMistakes(s))

@@ -28,8 +28,9 @@ import (
 //   - Each renewal of a server certificate has the next generation, because browsers reject a reused serial number.
 //     That is safe, because a server certificate gives no access to a member.
 //
-// Releases before 0.14.0 chose random serial numbers. unseenFile lists the members and clients for which a lost copy
-// may have issued a certificate that this copy cannot revoke: one with a random serial number, or one for another key.
+// Releases before 0.14.0 chose random serial numbers. The file unseenFile lists the members and clients for which a
+// lost copy of the directory may have issued a certificate that the remaining copy cannot revoke: one with a random
+// serial number, or one for another key.
 
 const unseenFile = caFolder + "/unseen"
 
@@ -40,8 +41,9 @@ func serialOf(publicKey []byte, generation uint32) *big.Int {
 	return new(big.Int).SetBytes(binary.BigEndian.AppendUint32(sum[:hashBytes], generation))
 }
 
-// generationOf returns the generation in a certificate's serial number. derived is false if the serial number was not
-// made by serialOf, but is a random number from an earlier release.
+// generationOf returns the generation, the renewal counter in the last four bytes of a certificate's serial number.
+// derived is false if serialOf did not derive the serial number from the certificate's key, as for the random numbers
+// of releases before 0.14.0.
 func generationOf(c *x509.Certificate) (generation uint32, derived bool) {
 	generation = uint32(new(big.Int).And(c.SerialNumber, big.NewInt(math.MaxUint32)).Uint64())
 	return generation, serialOf(c.RawSubjectPublicKeyInfo, generation).Cmp(c.SerialNumber) == 0
@@ -64,8 +66,9 @@ func (a *authority) nextSerial(kind Kind, public crypto.PublicKey) (*big.Int, er
 }
 
 // withUnseen returns the serial numbers to revoke for c: its own, and those of other certificates for the same key that
-// another copy of the directory may have issued. For a client or peer certificate, that is generation 0. For a server
-// certificate, it is every earlier generation.
+// another copy of the cluster directory may have issued. A serial number consists of a hash of the key and a renewal
+// counter, the generation. For a client or peer certificate, withUnseen adds generation 0. For a server certificate, it
+// adds every generation before that of c, unless c has a random serial number from an earlier release.
 func withUnseen(c *x509.Certificate, kind Kind) []*big.Int {
 	serials := []*big.Int{c.SerialNumber}
 	earlier, derived := generationOf(c)
@@ -78,8 +81,8 @@ func withUnseen(c *x509.Certificate, kind Kind) []*big.Int {
 	return serials
 }
 
-// doubtfulClients returns the clients for which a lost copy of the directory may have issued a certificate whose serial
-// number withUnseen cannot compute. There are two cases:
+// doubtfulClients returns the clients for which a lost copy of the cluster directory may have issued a certificate that
+// this copy cannot revoke, because it cannot derive the serial number from a key that it knows. There are two cases:
 //   - The client's certificate has a random serial number, so a release before 0.14.0 may have renewed it with another.
 //   - The client is revoked in this copy, so the lost copy may have given it a new key.
 func (d *Dir) doubtfulClients() (names []string) {
@@ -95,9 +98,10 @@ func (d *Dir) doubtfulClients() (names []string) {
 	return names
 }
 
-// doubtfulMembers returns the members that may have a peer certificate unknown to this copy of the directory. Such a
-// member has a peer certificate with a random serial number, which a lost copy may have renewed with a release before
-// 0.14.0. A member is left out if hosts contains its current peer certificate.
+// doubtfulMembers returns the members that may have a peer certificate unknown to this copy of the cluster directory.
+// Such a member has a peer certificate with a random serial number, as releases before 0.14.0 issued them, and a lost
+// copy of the directory may have renewed it with another random number. A member is left out if one of the hosts has a
+// peer certificate that the peer CA has signed for that member.
 func (d *Dir) doubtfulMembers(hosts []HostFiles) (names []string) {
 	shown := map[string]bool{}
 	for _, h := range hosts {
@@ -114,12 +118,13 @@ func (d *Dir) doubtfulMembers(hosts []HostFiles) (names []string) {
 	return names
 }
 
-// CheckPendingRevocations is called after Adopt, and returns an error for the revocations that may be incomplete.
+// CheckPendingRevocations returns an error for the revocations that may be incomplete. It is called after Adopt, which
+// updates an older copy of the cluster directory from the hosts once the newest copy is lost.
 //
 // Suppose that the administrator runs `cert revoke` with an older copy of the directory, and only then `apply --adopt`.
-// If the revoked certificate has a random serial number, the lost copy may have renewed it, and the renewal is still
-// valid. `cert revoke` could not warn of that, because nothing showed yet that a copy was lost. A revocation that some
-// host already has is not pending, and is not checked.
+// If the revoked certificate has a random serial number, as before release 0.14.0, the lost copy may have renewed it
+// with another number, and the renewal is still valid. `cert revoke` could not warn of that, because nothing showed yet
+// that a copy was lost. A revocation that some host already has is not pending, and is not checked.
 func (d *Dir) CheckPendingRevocations(hosts []HostFiles) error {
 	var pending []Certificate
 	for a, list := range map[*authority]string{d.clientCA: ClientCRLFile, d.peerCA: PeerCRLFile} {
@@ -136,8 +141,9 @@ func (d *Dir) CheckPendingRevocations(hosts []HostFiles) error {
 	return d.CheckRevoked(pending)
 }
 
-// CheckRevoked returns an error if a lost copy of the directory may have issued another certificate, which is still
-// valid, for the name of one of the revoked certificates. Server certificates are ignored.
+// CheckRevoked returns an error if revoking the given certificates may not have shut out their member or client. That
+// is so if a lost copy of the cluster directory may have issued another certificate for the same name, which this copy
+// cannot revoke. Server certificates are ignored.
 func (d *Dir) CheckRevoked(revoked []Certificate) error {
 	unseen, err := d.Unseen()
 	for _, name := range unseen {

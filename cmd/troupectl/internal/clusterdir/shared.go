@@ -138,7 +138,7 @@ func (d *Dir) HasOwnSettings() bool {
 
 // createSettings writes settings.yaml with init's defaults, overridden by the operator's settings. The audit log is on
 // by default, except for Kubernetes. Kubernetes has its own audit log, and writes so much that troupe's audit log would
-// cover only a few hours.
+// cover only a few hours. A cluster that is taken over from etcd gets etcd's settings, and none of these defaults.
 func (d *Dir) createSettings(setup Setup) error {
 	if setup.etcd != nil {
 		return d.divideSettings(setup.etcd.Members)
@@ -258,7 +258,8 @@ func (d *Dir) readSettingsFile(path string, shared bool) (Settings, error) {
 
 // sharedConfig returns the last part of a member's troupe.yaml: the defaults, overridden by settings.yaml and then by
 // settings-NAME.yaml. The generated file replaces the troupe.yaml of the Debian package, so the defaults repeat the
-// values of the package's file.
+// values of the package's file. A cluster for Kubernetes gets no default compaction, and a cluster that was taken over
+// from etcd gets no defaults at all.
 func (d *Dir) sharedConfig(m Member) []byte {
 	defaults := Settings{"auto-defrag-percent": json.RawMessage("40")}
 	if !d.Kubernetes {

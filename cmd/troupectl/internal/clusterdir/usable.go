@@ -15,9 +15,9 @@ import (
 // CheckFolders returns an error if a member's folder has TLS files with which the member could not start, or would be
 // rejected by its peers. It also checks the access keys of the backup's bucket.
 //
-// Without this check, a bad file such as an encrypted peer.key could go unnoticed. apply delivers TLS files to all
-// hosts at once, and a running member that cannot load them keeps using its previous files. The members would fail only
-// at their next start, for example all together after a power cut.
+// Without this check, a bad file such as an encrypted peer.key could go unnoticed. `troupectl apply` delivers TLS files
+// to all hosts at once, and a running member that cannot load them keeps using its previous files. The members would
+// fail only at their next start, for example all together after a power cut.
 func (d *Dir) CheckFolders() error {
 	folders := map[string]map[string][]byte{}
 	for _, m := range d.Members {

@@ -21,9 +21,9 @@ const (
 	credentialsVariable = "TROUPECTL_BACKUP_CREDENTIALS_FILE"
 )
 
-// unsetBackup is the first command in admin.env. Suppose that a shell sources the admin.env of cluster A, and then the
-// admin.env of cluster B, which has no backup. Without this line, A's backup variables would remain set, and troupectl
-// would check or import A's backup for B.
+// unsetBackup is the first command in admin.env, the file of environment variables that points troupectl at a cluster.
+// Suppose that a shell sources the admin.env of cluster A, and then the admin.env of cluster B, which has no backup.
+// Without this line, A's backup variables would remain set, and troupectl would check or import A's backup for B.
 const unsetBackup = "unset " + urlVariable + " " + identityVariable + " " + credentialsVariable
 
 var endpointsLine = regexp.MustCompile(`(?m)^export ETCDCTL_ENDPOINTS=\S*`)
@@ -77,10 +77,10 @@ func (d *Dir) backupVariables() []variable {
 	return []variable{url, identity, credentials}
 }
 
-// update returns the lines of admin.env, with the first line that sets v brought up to date. If the administrator has
-// changed that line or commented it out, the line is kept, and edited reports whether it differs from the line that v
-// needs. If there is no such line, one is inserted right after unsetBackup, so that the administrator's later lines
-// override it.
+// update returns the lines of the shell file admin.env, with the first line that sets the variable v brought up to
+// date, or removed if v has no value. If the administrator has changed that line or commented it out, the line is kept,
+// and edited reports whether v has a value that needs a different line. If v has a value but no line, one is inserted
+// right after the command unsetBackup, so that the administrator's later lines override it.
 func (v variable) update(lines []string) (_ []string, edited bool) {
 	var next []string
 	if v.value != "" {
@@ -96,8 +96,9 @@ func (v variable) update(lines []string) (_ []string, edited bool) {
 	return lines, v.value != "" && lines[i] != next[0]
 }
 
-// FollowBackup updates the backup variables in admin.env to match settings.yaml. Call it only once the members run with
-// those settings, because until then a restore must read the previous backup.
+// FollowBackup updates the TROUPECTL_BACKUP_* variables in admin.env, the administrator's shell file, to match the
+// members' settings in settings.yaml. Call it only once the members run with those settings, because until then a
+// restore must read the previous backup.
 func (d *Dir) FollowBackup() (warnings []string) {
 	err := editInPlace(d.Variables(), func(text string) string {
 		lines := strings.Split(withUnset(text), "\n")
