@@ -3,8 +3,8 @@
 //
 // access.go decides which requests are admitted. Each page is a method of the type visit, which reads from the cluster
 // and passes the data to the page's template in web/. All state of a page is in its URL, and all HTML is generated on
-// the server. The console's only script applies the live updates from live.go, and submits the forms that write.go
-// handles.
+// the server. The console's only script keeps a page current, by polling or with the live updates from live.go. It also
+// submits the forms and adds keyboard shortcuts.
 package console
 
 import (
@@ -116,8 +116,9 @@ func (c *console) announce(link string) error {
 	return cli.Print(c.env, map[string]string{"url": link}, func(w io.Writer) { fmt.Fprintln(w, link) })
 }
 
-// listen listens on the same port at both 127.0.0.1 and ::1. Browsers try ::1 first for relayHost, which is localhost.
-// If the port were left free at ::1, another user of this machine could listen there and capture the relay's token.
+// listen listens on the same port at both 127.0.0.1 and ::1. The console relays the members' debug pages under the host
+// name localhost, for which browsers try ::1 first. If the port were left free at ::1, another user of this machine
+// could listen there and capture the access token in those pages' URLs.
 func listen(port uint16) ([]net.Listener, error) {
 	const attemptsMax = 10
 	for attempt := 1; ; attempt++ {

@@ -15,8 +15,8 @@ import (
 var folderPages = []string{"keys", "changes", "lock"}
 
 // detour handles two errors of a GET request by showing a related page instead. After a compacted revision, that page
-// shows what still exists. After a denied read of a folder, it shows the parts that the user may read. detour returns
-// any other error unchanged.
+// shows what still exists. After a denied read of a folder, which is a key prefix, it shows the parts that the user may
+// read. detour returns any other error unchanged.
 func (v *visit) detour(err error) error {
 	switch {
 	case err == nil || v.r.Method != http.MethodGet:

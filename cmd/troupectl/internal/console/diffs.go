@@ -19,8 +19,8 @@ import (
 // is often not enough: after somebody changes a Kubernetes Deployment's image, its controller writes the status several
 // times.
 //
-// If the page is opened from a row in a folder's list of changes, its URL has the parameters of that list's period. The
-// URL also has "recreated" if the key was deleted and created again in that period.
+// If the page is opened from a row in the list of a prefix's changed keys, its URL has the parameters that select that
+// list's period of revisions. The URL also has "recreated" if the key was deleted and created again in that period.
 type diffsView struct {
 	Key, Caution string
 	Hidden       bool
@@ -157,9 +157,10 @@ func (v *visit) addPeriodStart(view *diffsView, first int64, newest *mvccpb.KeyV
 	return err
 }
 
-// addChange appends the change that produced after, the key's state at the revision view.Older. It returns the key's
-// state before that change, and moves view.Older to just before the change. If after is nil, addChange appends a change
-// only if the key was deleted at exactly view.Older.
+// addChange appends one change to view.Changes, which lists a key's changes from newest to oldest. The argument after
+// is the key's state at the revision view.Older, and the change is the write that produced this state. addChange
+// returns the key's state before that change, and moves view.Older to just before the change. If after is nil,
+// addChange appends a change only if the key was deleted at exactly view.Older.
 func (v *visit) addChange(view *diffsView, after *mvccpb.KeyValue) (*mvccpb.KeyValue, error) {
 	shown := keyLink(view.Key).With("reveal", v.Here.Get("reveal"))
 	c := keyChange{Kind: changes.KindOf(after), Revision: after.GetModRevision(), Version: shown.At("rev", view.Older)}

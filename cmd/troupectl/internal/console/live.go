@@ -21,7 +21,7 @@ import (
 // A page gets its live updates over a websocket. Browsers allow only six HTTP connections to a host, but more
 // websockets. Each websocket has one watch, on exactly the key range that the page shows. When either the websocket or
 // the watch ends, the other ends too. The browser then opens a new websocket, which continues at the first revision
-// that the browser has not received.
+// that the browser has not received. It gives up if that cannot succeed, for example because the revision is compacted.
 
 const (
 	// updateInterval is the time between two updates to the browser. The events of one interval are merged, so that a busy
@@ -63,7 +63,8 @@ type rowUpdate struct {
 }
 
 // follow turns on live updates for the page, beginning after revision, which is the revision that the page shows. It
-// does nothing for a page of a past revision. If there is no quorum, the updates begin when the quorum returns.
+// does nothing for a page of a past revision, or for a page that lists who may use the keys. If there is no quorum, the
+// updates begin when the quorum returns.
 func (v *visit) follow(shown link, revision int64) {
 	// A page that lists who may use a key is not live, because each change would read all users and roles again.
 	if v.Revision == 0 && !v.askedWhoCan() {

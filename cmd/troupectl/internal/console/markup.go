@@ -112,9 +112,9 @@ func hexMarkup(value []byte, m *valueMatch) template.HTML {
 	return template.HTML(out.String())
 }
 
-// mark returns the HTML for text, with the match highlighted so that the page scrolls to it. markup colours all lines
-// but those of the match. Those lines stay plain, because the match may begin or end inside a string that markup would
-// colour as a whole.
+// mark returns the HTML for text, with the match highlighted so that the page scrolls to it. The function markup adds
+// syntax colours to all lines but those of the match. Those lines stay plain, because the match may begin or end inside
+// a string that markup would colour as a whole.
 func (m *valueMatch) mark(text string, markup func(string) template.HTML) template.HTML {
 	lineStart := strings.LastIndexByte(text[:m.start], '\n') + 1
 	restOfLine, _, _ := strings.Cut(text[m.end:], "\n")

@@ -32,8 +32,9 @@ func (v *visit) userMayWrite(key string) bool {
 	return v.cluster.Rights(v.ctx).On(access.Keys{Key: []byte(key)}).Write == access.All
 }
 
-// revertCommand returns the troupectl command that reverts key to revision, or "" if the user has no permission to
-// write the key. The console need not run with --write for this, because the user runs the command.
+// revertCommand returns the troupectl command that restores key to its state just before revision. It returns "" if the
+// user has no permission to write the key, or if the key contains a NUL byte. The console need not run with --write for
+// this, because the user runs the command.
 func (v *visit) revertCommand(key string, revision int64) string {
 	if !v.userMayWrite(key) {
 		return ""
@@ -77,8 +78,8 @@ func (v *visit) firstPage(q listing.Query) *link {
 	return nil
 }
 
-// showParts responds in place of a folder page that the cluster has denied to the user. It lists the keys and ranges in
-// the folder that the user may read. If there are none, it returns refusal.
+// showParts responds in place of a page about a key prefix that the user may not read as a whole. It lists the keys and
+// ranges within the prefix that the user may read. If there are none, it returns refusal, the cluster's original error.
 func (v *visit) showParts(refusal error) error {
 	var parts []label
 	for _, r := range v.readable() {

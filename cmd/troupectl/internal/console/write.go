@@ -19,13 +19,15 @@ import (
 	"troupe/cmd/troupectl/internal/values"
 )
 
-// A change of a key takes three requests: the form, the review and the write. Each request plans the change from
-// scratch, so the console keeps no state between them.
+// Creating or editing a key takes three requests: the form, the review, which shows the diff, and the write. A
+// deletion, or the restore of an old version, takes two, because its form already is the review. Each request plans the
+// change from scratch, so the console keeps no state between them.
 //
 // The parameter "seen" in the form's URL contains the key's ModRevision at the time when the form was rendered. The
-// review and the write fail with a conflict if the key has changed since. The only exception is the review of an edit.
-// It compares the typed value with the key's new value, and puts the new revision into its confirmation button. If the
-// key was deleted meanwhile, the confirmed write creates the key again.
+// review and the write fail with a conflict if the key has changed since. The exception is the review of an edit,
+// unless the key already has the typed value. That review compares the typed value with the key's new value, and puts
+// the new revision into its confirmation button. If the key was deleted meanwhile, the confirmed write creates the key
+// again.
 //
 // A browser can change a form field without firing any event, for example when it restores a form or when an extension
 // corrects the text. So the confirmation button carries the key and the value that the review shows, and the write
@@ -84,8 +86,9 @@ func (c *change) JSONWarning() string {
 	return values.JSONWarning(c.Present.GetValue(), []byte(c.Value))
 }
 
-// Reviewed returns the form value of the button that confirms the change. For a typed change, it contains the key, the
-// value and the revision Seen. The key and the value are in base64, because browsers rewrite line ends.
+// Reviewed returns the form value of the button that confirms the change. If the user creates or edits a key, it
+// contains the key, the value and c.Seen, the ModRevision on which the change is based. The key and the value are in
+// base64, because browsers rewrite line ends.
 func (c *change) Reviewed() string {
 	if !c.Typed() {
 		return "1" // the URL describes the whole change, and the value may be a secret that the page hides
@@ -94,8 +97,9 @@ func (c *change) Reviewed() string {
 	return fmt.Sprint(encode([]byte(c.Key)), ".", encode([]byte(c.Value)), ".", c.Seen)
 }
 
-// submitted returns the change that the posted form asks for. exact is true if the value comes from a review's
-// confirmation button, so that the browser cannot have rewritten its line ends.
+// submitted returns the change that the posted form asks for. exact is true if the value comes from the button that
+// confirms a reviewed change. That button carries the value in base64, so the browser cannot have rewritten its line
+// ends.
 func (v *visit) submitted() (c *change, exact bool, err error) {
 	c = &change{Do: operation(v.Here.Get("do")), Key: v.Here.Get("key"), Value: v.r.PostFormValue("value")}
 	encodedKey, rest, reviewed := strings.Cut(v.r.PostFormValue("confirmed"), ".")
@@ -235,7 +239,7 @@ func (v *visit) hasWantedValue(c *change) bool {
 }
 
 // plan checks whether the change is allowed, and returns an error if it is not. Otherwise plan sets the lease to write
-// and any warning for the user. For a put-back, it also sets the value.
+// and any warning for the user. If the change restores an old version of the key, plan also sets the value.
 func (v *visit) plan(c *change) error {
 	switch {
 	case c.Title() == "":
