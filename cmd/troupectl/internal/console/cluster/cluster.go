@@ -1,8 +1,8 @@
 // Package cluster holds the console's connections to the cluster, and chooses the connection that a page reads from.
 //
 // Keys are read and written only through --endpoints. The package also connects to the addresses that the members
-// advertise, but only to show each member's state. The reason is that an advertised address may lead to an unrelated
-// cluster with the same IDs.
+// advertise, but only to read the member list and each member's state. The reason is that an advertised address may
+// lead to an unrelated cluster with the same IDs.
 package cluster
 
 import (
@@ -126,7 +126,8 @@ func (c *Cluster) Close() {
 }
 
 // Source returns a connection to one of --endpoints that has a quorum. If none has a quorum, it returns a connection to
-// the endpoint with the highest applied index, and sets Source.Alone.
+// the reachable endpoint with the highest applied index, and sets Source.Alone to that member's name. It fails if no
+// endpoint is reachable, or if the endpoints belong to different clusters.
 func (c *Cluster) Source(ctx context.Context) (Source, error) {
 	if client := c.preferred.Load(); client != nil && serves(ctx, client) {
 		c.logInAhead()
@@ -163,8 +164,9 @@ func (c *Cluster) Source(ctx context.Context) (Source, error) {
 	return Source{Client: newest.connection.Client, Alone: c.nameAt(newest), stalled: cli.DiskStalled(newest.Status)}, nil
 }
 
-// logInAhead connects in the background to the endpoints that were down or had no quorum at the last survey. A login
-// needs a quorum, so it would be too late to log in once such an endpoint is the only one left.
+// logInAhead connects in the background to the endpoints that were down or had no quorum when the console last asked
+// for their state. A login needs a quorum, so it would be too late to log in once such an endpoint is the only one
+// left.
 func (c *Cluster) logInAhead() {
 	lacksLogin := slices.ContainsFunc(c.given.Load().members, func(m Member) bool { return !m.Quorum && !m.Denied })
 	if lacksLogin && c.loggingIn.CompareAndSwap(false, true) {

@@ -31,10 +31,11 @@ func (m Member) Addresses() []string { return memberlist.Distinct(m.Endpoints) }
 
 // Observe returns the current state of each member, without waiting long for a member that is in trouble.
 //
-// Members, the full survey, dials and logs in. A frozen member delays that for many seconds, just when the user most
-// wants to see the state. So Observe runs Members in the background, and meanwhile asks the members over the
-// connections that are already open. If all members serve, Observe waits for the survey. Otherwise it waits at most
-// observeTimeout, and lets the survey finish in the background.
+// The method Members makes a full survey of the members' states, for which it may have to dial and log in. A frozen
+// member delays that for many seconds, just when the user most wants to see the state. So Observe runs Members in the
+// background, and meanwhile asks the members over the connections that are already open. If all members serve, Observe
+// waits for the survey. Otherwise it stops waiting for the survey after observeTimeout, and lets the survey finish in
+// the background.
 func (c *Cluster) Observe() []Member {
 	c.observing.Lock()
 	defer c.observing.Unlock()
@@ -67,9 +68,10 @@ func (c *Cluster) observeKnown() []Member {
 	return members
 }
 
-// countLags sets each member's Lag. It skips the members that have completed a linearizable read, because that read
-// proves that they have caught up since they reported their status. Without this rule, all members of a busy cluster
-// could briefly appear to be more than lagMax behind.
+// countLags sets each member's Lag, the number of committed entries that it has not applied. It skips the members that
+// have completed a linearizable read, because that read proves that they have caught up since they reported their
+// status. Without this rule, all members of a busy cluster could briefly appear to be more than lagMax entries behind,
+// which the console shows as a problem.
 func countLags(members []Member) {
 	var committed uint64
 	for _, m := range members {

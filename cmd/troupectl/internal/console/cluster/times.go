@@ -11,7 +11,8 @@ import (
 
 // Times asks the members at --endpoints at what times the revisions were written. A page is still useful without those
 // times, so Times does not wait for an endpoint that is known to be down. It reconnects to such an endpoint in the
-// background, for later pages.
+// background, for later pages. If the endpoints have never been asked for their state, Times first waits up to
+// responseTimeout for that.
 func (c *Cluster) Times(ctx context.Context) times.Table {
 	if c.given.Load().ended.IsZero() {
 		select {
