@@ -24,7 +24,8 @@ type Backup struct {
 	Flags string
 }
 
-// beats reports whether the backup is a better source to continue from than the log of c. Both b and c may be nil.
+// beats reports whether the backup is a better source from which to recover a cluster without a quorum than the log in
+// c, one member's files. Both b and c may be nil.
 //
 // A longer log need not be better. Suppose that m1 led term 2 without a quorum and appended entries up to index 50, and
 // that the backup ends at index 30 of term 3. Then only the backup has the writes of term 3. So if the backup's term is

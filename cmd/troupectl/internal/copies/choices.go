@@ -21,8 +21,9 @@ type Choice struct {
 	// GivesUp is an upper bound for how many entries the choice loses, compared with the most up-to-date log that was
 	// seen. An entry holds at most one write.
 	GivesUp uint64 `json:"gives_up"`
-	// LosesAtLeast is a lower bound for how many entries the choice loses. It counts the later entries that are in the
-	// continuous backup, or that a member's log had before it was truncated.
+	// LosesAtLeast is a lower bound for how many raft entries this way of recovering the cluster loses. It counts the
+	// entries beyond the recovered data that are in the continuous backup, or that a member's log had before it was
+	// truncated.
 	LosesAtLeast uint64 `json:"loses_at_least,omitempty"`
 	// LossKnown is true if nothing is lost beyond the entries that GivesUp counts.
 	LossKnown bool     `json:"loss_known"`
@@ -70,8 +71,9 @@ func (s *Set) Choices() (choices []Choice) {
 	return choices
 }
 
-// furthestPair finds the most up-to-date intact WAL that can be applied to an intact database. It returns the copies
-// with that database and that WAL, which may be the same copy. If there is no such pair, it returns nil for both.
+// furthestPair finds the most up-to-date intact WAL that can be applied to an intact database. Each Copy in ranked is
+// one member's database and WAL. furthestPair returns the Copy with that database and the Copy with that WAL, which may
+// be the same. If there is no such pair, it returns nil for both.
 func (s *Set) furthestPair(ranked []*Copy) (database, wal *Copy) {
 	for _, wal := range ranked {
 		// Among logs that end at the same position, prefer a WAL that can be applied to its own member's database, because

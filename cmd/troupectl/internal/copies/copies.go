@@ -48,8 +48,8 @@ type Set struct {
 	// among the copies, or is incomplete there.
 	Voters int
 	Unseen []string
-	// Joins reports whether the intact database of the first copy can be brought up to the end of the intact WAL of the
-	// second copy. Both arguments may be the same copy.
+	// Joins reports whether one member's intact database, in the first argument, can be brought up to the end of the
+	// intact WAL in the second argument. Both arguments may be the files of the same member.
 	Joins func(database, wal *Copy) bool
 	// Backup is nil if the cluster is not known to have a continuous backup.
 	Backup *Backup
@@ -95,9 +95,9 @@ func (c *Copy) Describe() string {
 	return text
 }
 
-// lacks returns an upper bound for how many entries of the log of further are missing from the log of c. If both logs
-// end in the same term, they are identical up to the end of the shorter log. Otherwise they are only known to be
-// identical up to the commit index of c.
+// lacks returns an upper bound for how many entries of another member's log, in the argument further, are missing from
+// the log of c. If both logs end in the same term, they are identical up to the end of the shorter log. Otherwise they
+// are only known to be identical up to the commit index of c.
 func (c *Copy) lacks(further *Copy) uint64 {
 	switch {
 	case c.End.Compare(further.End) >= 0:
