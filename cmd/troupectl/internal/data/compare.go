@@ -217,7 +217,9 @@ func unseenVoters(ranked []*examined) (voters int, unseen []string) {
 }
 
 // knownMembers returns the latest known membership. It starts from the intact database with the highest applied index,
-// because only a database has the members' names. It then applies the membership changes in the most up-to-date WAL.
+// because only a database has the members' names. It then applies the membership changes in the most up-to-date WAL. If
+// there is no intact database, or if that WAL begins after the database's applied index, it uses only the files of the
+// member with that WAL.
 func knownMembers(ranked []*examined) *proto.Membership {
 	furthest := ranked[0]
 	var db raftactor.DatabaseState

@@ -149,7 +149,7 @@ func newCluster(members *proto.Membership, p *plan, o salvageOptions) (target sn
 
 // chooseAuth applies choice, the value of --auth, to a corrupt database. It returns an error if choice is empty
 // although the corruption hides whether authentication was on. It also returns an error if authentication may be on,
-// but the user root is not readable.
+// but the user root is not readable, unless choice is "off".
 func (p *plan) chooseAuth(choice string) error {
 	const off = "--auth=off lets every client in until you run `troupectl auth enable`"
 	db := p.damaged

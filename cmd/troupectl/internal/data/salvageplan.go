@@ -34,7 +34,8 @@ type plan struct {
 func (p *plan) reach() proto.Index { return p.base.Index + proto.Index(len(p.wal.Entries)) }
 
 // checkSalvageable returns an error if the files have a problem other than corruption, which a salvage would not fix.
-// That is a failed read, data from too old an etcd, or a WAL that belongs to another database.
+// That is a read that failed while the database was compared with the WAL, data from too old an etcd, or a WAL that
+// belongs to another database.
 func (m *member) checkSalvageable() error {
 	lostData := errors.Is(m.PairErr, raftactor.ErrFileBehindLog) || errors.Is(m.PairErr, raftactor.ErrFileAheadOfLog)
 	switch {
