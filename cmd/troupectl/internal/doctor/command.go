@@ -116,8 +116,8 @@ func run(cmd *cobra.Command, e *cli.Env, o options) error {
 }
 
 // connectionFlags returns the flags that a command printed by doctor needs in order to connect as doctor did. The
-// values come from doctor's own flags or environment variables. The password and the token are left out. So are the TLS
-// settings that come from environment variables, because the user's shell still has those.
+// values come from doctor's own flags or environment variables. The caller adds --endpoints. The password and the token
+// are left out. So are the TLS settings that come from environment variables, because the user's shell still has those.
 func connectionFlags(cmd *cobra.Command) (flags []string) {
 	for _, name := range []string{
 		"cacert", "cert", "key", "insecure-skip-tls-verify", "insecure-transport", "dial-timeout", "user",

@@ -92,8 +92,8 @@ func (j *diagnosis) damagedMember(m *member) {
 	}
 }
 
-// bestCopy returns the advice for a member with corrupt files in a cluster that shows no quorum. The ways to continue
-// are listed in the separate finding about the quorum.
+// bestCopy returns the advice for a member with corrupt files in a cluster that shows no quorum. The ways to recover
+// the cluster are listed in a separate entry of doctor's report, the finding about the quorum.
 func (f facts) bestCopy() string {
 	if len(f.members) == 1 && f.listError == "" {
 		return "Keep its files, and restore the continuous backup or a snapshot, which gives up all later writes. " +
@@ -105,8 +105,8 @@ func (f facts) bestCopy() string {
 		"any finding about the quorum does, or `troupectl data verify DIR...` with the directories of all members."
 }
 
-// diskLasts describes how long the disk of a member will last that has a corrupt database and therefore only votes.
-// Such a member keeps appending to its WAL, and never purges it.
+// diskLasts describes how long it will take until the member's disk is full. It applies to a member that has a corrupt
+// database, and therefore votes but applies no entries. Such a member keeps appending to its WAL, and never purges it.
 func (m *member) diskLasts() string {
 	const grows = "; its WAL only grows, and "
 	series := m.metrics.first(diskFullMetric)

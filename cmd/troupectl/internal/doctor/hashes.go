@@ -24,9 +24,9 @@ const (
 	otherCompaction = "it has compacted to another revision than the others"
 )
 
-// collectHashes asks all members for their hash at a common revision. Hashes are comparable only if the members have
-// compacted to the same revision, so it tries up to hashRounds times. It keeps the round in which the most hashes were
-// comparable.
+// collectHashes asks the members for their hash at a common revision. It skips a member whose Status call has failed or
+// whose disk hangs, and all members if timeout is 0. Hashes are comparable only if the members have compacted to the
+// same revision, so it tries up to hashRounds times. It keeps the round in which the most hashes were comparable.
 func collectHashes(ctx context.Context, probes []*probe, timeout time.Duration, l limits) {
 	var asked []*probe
 	for _, p := range probes {
@@ -169,7 +169,7 @@ func (j *diagnosis) hashes() {
 
 // revisions reports members that have applied the same raft index but have different revisions. That finds a member
 // that has lost its latest writes, which the hashes at a common revision do not cover. A member does not read the
-// fields of its status atomically, so only members that were idle between the two samples are compared.
+// fields of its status atomically, so only members that were idle between doctor's two Status calls are compared.
 func (j *diagnosis) revisions() {
 	idle := groupBy(filter(j.members, (*member).serves), func(m *member) string {
 		if was := m.earlier.state; was.applied != m.state.committed || was.revision != m.state.revision {

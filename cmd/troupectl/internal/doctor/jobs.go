@@ -36,8 +36,9 @@ func (m *member) describeStuckJobs(actor, name string, stuck int) string {
 	return fmt.Sprintf("job %q of actor %s makes no progress; it has run for %s", name, actor, age)
 }
 
-// describeOldestJob returns a clause about the actor's oldest job, to be appended to the text of a problem. It returns
-// "" unless that job has run for at least a second.
+// describeOldestJob returns a clause about the oldest background job of an actor, which is one of the member's
+// components, such as the continuous backup. The caller appends the clause to the text of a problem. The clause is ""
+// unless that job has run for at least a second.
 //
 // The clause helps to recognize a hanging object store. A request to the object store times out before its job counts
 // as stuck, so the hang shows only as a failed backup together with an old job.

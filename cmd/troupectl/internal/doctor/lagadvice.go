@@ -30,8 +30,9 @@ func (m *member) mostFsyncsExceed(limit time.Duration) bool {
 	return total > totalBefore && slow > slowBefore && 2*(slow-slowBefore) > total-totalBefore
 }
 
-// behind returns by how many entries index lags behind the highest commit index of any member. It uses the commit
-// indexes of the earlier sample, so that writes between the two samples do not count as lag.
+// behind returns by how many entries index lags behind the highest commit index of any member. doctor takes two samples
+// of each member's status. behind uses the commit indexes of the earlier sample, so that writes between the two samples
+// do not count as lag.
 func (f facts) behind(index uint64) uint64 {
 	committed := index
 	for _, m := range filter(f.members, (*member).reachable) {

@@ -17,8 +17,9 @@ const (
 	waitedMin = 0.1
 )
 
-// contention is the check that reports a member at which clients have to wait behind a heavier client. A client that
-// waits only for its own calls is merely busy, and gets a note instead of a finding.
+// contention is the check that reports a member at which clients wait longer than --max-wait on average behind a
+// heavier client. A client that waits only for its own calls is merely busy, and does not fail the check. At most, a
+// note names the heaviest client of the busiest member.
 func (j *diagnosis) contention() {
 	j.check.Status = notApplicable
 	var busiest *member
@@ -48,7 +49,8 @@ func (j *diagnosis) contention() {
 }
 
 // longestWait returns the longest mean wait per call, and a description of who waits that long. It considers each
-// client except the heaviest, and also all of those clients together.
+// client except the heaviest, and also all of those clients together. It ignores any of these that waits for less than
+// waitedMin seconds per second.
 func longestWait(r *loadreport.Report) (who string, wait time.Duration) {
 	heaviest := r.Clients[0]
 	consider := func(name string, rates loadreport.Rates) {

@@ -93,8 +93,8 @@ func (j *diagnosis) writesRefused() {
 	}
 }
 
-// backupWritten checks that the continuous backup is being written. Its results are Outcome.BackupPending and
-// Outcome.BackupPaused.
+// backupWritten checks that the continuous backup is being written. pending is true if the backup cannot be restored
+// yet, although nothing has failed. paused is true during the pause described below.
 //
 // A restored cluster pauses before it takes over the backup of the original cluster. Only the members that have kept
 // their name and address can take over the backup, and only they report the pause. Meanwhile, the other members report

@@ -5,8 +5,8 @@ import (
 	"math"
 )
 
-// pauses is the check that reports a member whose whole process has not run for longer than --max-pause. The metric
-// covers the last ten minutes. etcd and older releases of troupe lack that metric.
+// pauses is the check that reports a member whose whole process was paused for longer than --max-pause within the last
+// ten minutes. etcd and older releases of troupe lack the metric for that.
 func (j *diagnosis) pauses() {
 	j.check.Status = notApplicable
 	for _, m := range j.scraped() {

@@ -47,8 +47,9 @@ func (s sample) rejections(rule string) (count float64) {
 	return count
 }
 
-// rejectedPeers reports each rule by which m has rejected TLS handshakes of peers between the two samples. It reports
-// nothing if m is connected to all its peers, because the rejected callers were then not members.
+// rejectedPeers reports each reason, such as an untrusted CA, for which m has rejected TLS handshakes of peers between
+// doctor's two samples of its metrics. It reports nothing if m is connected to all its peers, because the rejected
+// callers were then not members.
 func (j *diagnosis) rejectedPeers(m *member) {
 	inactive := func(series *dto.Metric) bool { return value(series) == 0 }
 	if m.earlier.metrics == nil || !slices.ContainsFunc(m.metrics[activePeers].GetMetric(), inactive) {

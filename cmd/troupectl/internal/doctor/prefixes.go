@@ -28,9 +28,9 @@ func (j *diagnosis) prefixQuotas(scraped []*member) {
 	}
 }
 
-// prefixUse reports a prefix that is near its quota or full. The prefix counts as full only if not even an empty put
-// fits, or if a put was rejected between the two samples. The time of earlier rejections is unknown, so those are only
-// a note.
+// prefixUse reports a key prefix that is near its quota from --quota-prefix-bytes, or full. The prefix counts as full
+// only if not even an empty put fits, or if a put was rejected between doctor's two samples of the metrics. The time of
+// earlier rejections is unknown, so those are only a note.
 func (j *diagnosis) prefixUse(scraped []*member, prefix string) {
 	of := func(m metrics, name string) float64 { return value(m.find(name, "prefix", prefix)) }
 	level, state, refused := warning, "is near its quota", 0.0

@@ -19,8 +19,9 @@ func (m *member) protections() map[string]string {
 	return states
 }
 
-// protection reports each protective setting in which the members differ. A client can choose any member, and any
-// member can become the writer of the backup, so the cluster is only as protected as its weakest member.
+// protection reports each protective setting, such as a certificate revocation list or the continuous backup, in which
+// the members differ. A client can choose any member, and any member can become the writer of the backup, so the
+// cluster is only as protected as its weakest member.
 //
 // The advice does not state which members are right, because the majority may be wrong. For example, a new revocation
 // may have reached only one host.

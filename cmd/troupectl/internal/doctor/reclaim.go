@@ -57,9 +57,10 @@ func (m *member) needsCompaction(l limits) bool {
 
 // reclaim returns the advice and the commands that shrink the databases of members.
 //
-// The commands include a compaction only if that frees enough space. If it is unknown how much a compaction would free,
-// the commands save a backup first. There are no commands while corruption is suspected, because a compaction would
-// destroy the evidence.
+// If a defragmentation alone frees enough space, the commands do nothing else. Otherwise they compact first. If it is
+// unknown how much a compaction would free, they begin by saving a backup. If the current keys alone nearly fill the
+// quota, the advice is to delete keys or to raise the quota. There are no commands if no voter serves. Nor are there
+// any while corruption is suspected, because a compaction would destroy the evidence.
 func (j *diagnosis) reclaim(members []*member) (fix string, commands []string) {
 	server := j.server()
 	if server == nil || j.diverged() || len(j.alarmed("CORRUPT")) > 0 {

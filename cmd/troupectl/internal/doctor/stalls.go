@@ -10,11 +10,12 @@ import (
 // of a message.
 const (
 	turnAge = "troupe_actor_busy_age_seconds"
-	// walStallMin is how long a turn of the WAL's actor must last to count as a stall. It is twice the default election
-	// timeout. Such a turn is one append together with its sync.
+	// walStallMin is how long one append to a member's WAL, together with its sync, must last for doctor to report a
+	// hanging disk. It is twice the default election timeout. A higher --max-fsync takes its place.
 	walStallMin = 2 * time.Second
-	// databaseStallMin is how long a turn of the database's actor must last to count as a stall. It is as long as the
-	// default request timeout, because a healthy commit may have to write many pages.
+	// databaseStallMin is how long the actor that writes a member's database must be busy with one message for doctor to
+	// report a hanging disk. It is as long as the default request timeout, because a healthy commit may have to write many
+	// pages.
 	databaseStallMin = 7 * time.Second
 )
 
@@ -56,9 +57,10 @@ func (j *diagnosis) findStall(m *member) bool {
 	return s != stall{}
 }
 
-// quorumDespiteStalls handles the quorum check if no voter has completed doctor's read and some voter's disk hangs. The
-// voters that doctor cannot reach may still have a quorum, and the check is then skipped. If doctor reaches a majority,
-// the finding blames the disk. In all other cases quorumDespiteStalls records nothing and returns false.
+// quorumDespiteStalls handles the quorum check if no voter has completed doctor's linearizable read and some voter's
+// disk hangs. If a majority of the voters is unreachable for doctor but connected to other members, there may still be
+// a quorum, and the check is skipped. If doctor reaches a majority, it reports the lost quorum and blames the disk. In
+// all other cases quorumDespiteStalls records nothing and returns false.
 func (j *diagnosis) quorumDespiteStalls(voters []*member) (diagnosed bool) {
 	stalled := filter(voters, j.stalled)
 	if len(stalled) == 0 {

@@ -13,9 +13,9 @@ const (
 	recentFsyncsMin = 20
 	// slowFsyncsMin is how many fsyncs must be slow for a finding, so that one or two outliers are not reported.
 	slowFsyncsMin = 3
-	// slowFsyncsEverMin takes the place of slowFsyncsMin if doctor checks all fsyncs since the member started. It is
-	// higher because the first few fsyncs compete with the creation of the member's files, and so reveal little about the
-	// disk.
+	// slowFsyncsEverMin is how many fsyncs must be slow for a finding if doctor checks all fsyncs since the member
+	// started, and not only the recent ones. It is higher than slowFsyncsMin because the first few fsyncs compete with the
+	// creation of the member's files, and so reveal little about the disk.
 	slowFsyncsEverMin = 10
 )
 
@@ -104,8 +104,8 @@ func (j *diagnosis) quota() {
 }
 
 // slowFsyncs checks the 99th percentile of the member's WAL fsyncs. problem describes the slow fsyncs if that
-// percentile is above limit, and is empty otherwise. measured is false if there was no fsync at all. early is true if
-// there were too few slow fsyncs to be sure of the problem.
+// percentile is above limit and at least slowFsyncsMin fsyncs were slow, and is empty otherwise. measured is false if
+// there was no fsync at all. early is true if there were too few slow fsyncs to be sure of the problem.
 func (m *member) slowFsyncs(limit time.Duration) (problem string, measured, early bool) {
 	const name = "etcd_disk_wal_fsync_duration_seconds"
 	slow, total := slower(m.metrics.first(name), limit)

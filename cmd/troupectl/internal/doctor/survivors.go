@@ -19,8 +19,9 @@ const (
 	backupEnd     = "troupe_archive_end_revision"
 	walLastTerm   = "troupe_wal_last_term"
 
-	// copiesDir is the directory in which the advice tells the operator to gather the members' data directories. The
-	// printed commands cannot use the real paths, because no member publishes the path of its data directory.
+	// copiesDir is the directory in which doctor's advice for a lost quorum tells the operator to gather the members' data
+	// directories. The printed commands cannot use the real paths, because no member publishes the path of its data
+	// directory.
 	copiesDir     = "copies"
 	compareCopies = "troupectl data verify " + copiesDir + "/* --rank"
 )
@@ -101,8 +102,9 @@ func (f facts) recoverySteps(choices []copies.Choice) (steps []cli.Step, command
 		take := "Take the first choice. If it is refused, `" + compareCopies + "` has the others."
 		return append(steps, cli.Step{Text: take}), nil
 	}
-	// No choice is known to be lossless, so refer to `data verify`. It can find a better choice, because it also sees the
-	// database of a stopped member, and a snapshot that a member with corrupt files has received.
+	// None of the ways to recover the cluster is known to keep all acknowledged writes, so refer to `troupectl data
+	// verify`. That command can find a better way, because it also sees the database of a stopped member, and a snapshot
+	// that a member with corrupt files has received.
 	rank := compareCopies
 	if f.backup() != nil {
 		steps = append(steps, cli.Step{Text: "Set BACKUP_URL to the members' --backup-url."})

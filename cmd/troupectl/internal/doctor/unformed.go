@@ -57,8 +57,8 @@ func (v peerView) initialCluster() string {
 }
 
 // readPeerView reads /debug/cluster from a member that has never had a leader. Serving that page makes the member call
-// its peers. doctor does this between the two samples, so that the count of rejected TLS handshakes grows in that time,
-// however rarely the member would call its peers by itself.
+// its peers. doctor does this between its two samples of the member's metrics, so that the count of rejected TLS
+// handshakes grows in that time, however rarely the member would call its peers by itself.
 func (p *probe) readPeerView(ctx context.Context, debug debugPorts) {
 	if !p.neverLed() {
 		return
