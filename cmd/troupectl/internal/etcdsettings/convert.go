@@ -68,9 +68,9 @@ type Converted struct {
 }
 
 var (
-	// unneeded matches the etcd settings that are not carried over. They are of three kinds: settings that package
-	// clusterdir writes itself, settings that matter only at a first start, and settings of etcd's v2 proxy or of etcd
-	// 3.4's logger.
+	// unneeded matches the etcd settings that are not carried over. Those are the settings that troupectl generates itself
+	// for each member, the settings that matter only at a first start, and config-file, v2-deprecation, logger and the
+	// settings of etcd's v2 proxy.
 	unneeded = regexp.MustCompile(`^(name|data-dir|config-file|initial-advertise-peer-urls|` +
 		`initial-cluster(-token|-state)?|discovery(-.*)?|proxy(-.*)?|v2-deprecation|logger)$`)
 	// logStream matches the values of log-outputs that name only streams or the journal, and no file.
@@ -107,7 +107,7 @@ var replaceable = map[string]string{
 
 // Convert translates etcd's settings into troupe's. Relative paths are resolved against workDir, which is etcd's
 // working directory. An entry in overrides replaces etcd's value of that setting, and an entry with the value null
-// drops the setting.
+// drops the setting. Convert returns an error for each setting that cannot be carried over, such as wal-dir.
 func (v Values) Convert(workDir string, overrides clusterdir.Settings) (Converted, error) {
 	absolute := func(file string) string {
 		if path.IsAbs(file) {
