@@ -73,10 +73,11 @@ func readOrders(orders chan<- order) {
 }
 
 // supervise waits for the command with the process ID pid, and returns the guard's exit status. Meanwhile it passes
-// signals on to the command, and kills the command and its children at the deadline.
+// signals on to the command, and kills the command and its children at the deadline, or when the calling troupectl has
+// closed its pipe to the guard. The guard is the process that runs this function.
 //
-// If the command exits by itself, supervise leaves its children running, because the command may have started a service
-// on purpose.
+// If the command exits by itself, without having received a signal, supervise leaves its children running, because the
+// command may have started a service on purpose.
 func supervise(pid int, w *signalProbe, deadline time.Duration, orders <-chan order, signals <-chan os.Signal) int {
 	exited := make(chan syscall.WaitStatus, 1)
 	gone := make(chan struct{})
@@ -124,8 +125,8 @@ func supervise(pid int, w *signalProbe, deadline time.Duration, orders <-chan or
 	}
 }
 
-// reap waits for the command, and for the orphaned processes that the guard adopts. It sends the command's status to
-// exited, and closes gone when none of the processes is left.
+// reap waits for the command, and for the orphaned processes that this process, the command's supervisor, adopts. It
+// sends the command's status to exited, and closes gone when none of the processes is left.
 func reap(command int, exited chan<- syscall.WaitStatus, gone chan<- struct{}) {
 	for {
 		var status syscall.WaitStatus

@@ -2,7 +2,8 @@
 //
 // The calling process starts a second troupectl process, the guard, which starts the command. The guard reads orders
 // from the caller through a pipe. It kills the command and its children when the pipe closes or the deadline passes. So
-// the command also ends if the caller is killed or paused.
+// the command also ends if the caller is killed or paused. Only if the command exits by itself are its children left
+// running.
 package guard
 
 import (
@@ -20,8 +21,9 @@ import (
 // are the command to run.
 const Argument = "__guard"
 
-// processName is the name of the guard process. It differs from "troupectl", so that "pkill -9 troupectl" does not kill
-// the guard. The guard must outlive the caller in order to end the command.
+// processName is the name of the guard, the second troupectl process that supervises the command. It differs from
+// "troupectl", so that "pkill -9 troupectl" does not kill the guard. The guard must outlive the troupectl that has
+// started it, in order to end the command.
 const processName = "lock-guard"
 
 // Notify relays SIGINT, SIGTERM, SIGHUP and SIGQUIT to c. It skips any of them that this process ignores, for example
@@ -55,8 +57,8 @@ type Process struct {
 	deadline time.Duration
 }
 
-// Start runs command under a guard, which kills it at deadline. The command gets this process's environment plus
-// variables. It shares this process's stdout and stderr, and has no stdin.
+// Start runs command under a guard, a second troupectl process that kills the command at deadline. The command gets
+// this process's environment plus variables. It shares this process's stdout and stderr, and has no stdin.
 func Start(command, variables []string, deadline time.Time) (*Process, error) {
 	if _, err := exec.LookPath(command[0]); err != nil {
 		return nil, fmt.Errorf("%w; name a program, or pass a shell's line as -- sh -c 'LINE'", err)

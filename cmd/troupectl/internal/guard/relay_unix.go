@@ -9,24 +9,27 @@ import (
 )
 
 const (
-	// groupSignalWait is how long the guard waits to receive a signal itself, when the caller or the command may have
-	// received one. A signal to the whole process group does not reach all processes at the same time.
+	// groupSignalWait is how long the guard, the process that supervises the command, waits to receive a signal itself. It
+	// waits when the calling troupectl or the command may have received a signal. A signal to the whole process group does
+	// not reach all processes at the same time.
 	groupSignalWait = 250 * time.Millisecond
 	// signalProbeWait is how long the guard, after receiving a signal, waits for the signalProbe to report the same
 	// signal.
 	signalProbeWait = 500 * time.Millisecond
-	// sameSignalWindow is used to recognize duplicates of a signal. If the caller relays a signal within this time after
-	// the guard has received the same signal, the guard treats both as one. The caller may even receive a signal twice,
-	// because timeout(1) signals first its child and then the whole group.
+	// sameSignalWindow is used to recognize duplicates of a signal. The calling troupectl relays its signals to the guard,
+	// the process that supervises the command. If a relayed signal arrives within this time after the guard has itself
+	// received the same signal, the guard treats both as one. The caller may even receive a signal twice, because
+	// timeout(1) signals first its child and then the whole group.
 	sameSignalWindow = time.Second
 )
 
-// relay delivers each signal to the command and its children exactly once. A second delivery would end the processes
-// that a shell's trap has started, and many programs take it as the order to skip their cleanup.
+// relay passes signals on, and tries to have each reach the command and its children exactly once. A second delivery
+// would end the processes that a shell's trap has started, and many programs take it as the order to skip their
+// cleanup.
 //
 // Ctrl-C, a hangup and "kill %1" reach the whole process group, whereas "kill PID" reaches only the calling troupectl.
-// The guard is in the caller's process group. It assumes that a signal went to the whole group if both the guard and
-// its signalProbe have received the signal.
+// The guard, which is the process that supervises the command, is in the caller's process group. So is its signalProbe,
+// an idle shell. The guard assumes that a signal went to the whole group if both have received the signal.
 type relay struct {
 	command     int
 	signalProbe *signalProbe

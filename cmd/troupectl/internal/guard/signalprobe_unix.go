@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// signalProbeScript is the shell script of a signalProbe. It prints 0 when it is ready. After that it prints the number
-// of each signal that it receives, if Notify catches that signal.
+// signalProbeScript is the script of an idle shell that reports the signals to its process group. It prints 0 when it
+// is ready. After that it prints the number of each SIGHUP, SIGINT, SIGQUIT and SIGTERM that it receives.
 //
 // The script exits at the end of its input. A signal also makes read fail, so the traps set the variable "again" to
 // tell a signal from the end of the input.
@@ -29,7 +29,8 @@ while again=; read line || [ "$again" ]; do :; done`
 const sightingsMax = 64
 
 // signalProbe finds out whether a signal that the guard has received went to the whole process group, and so has also
-// reached the command.
+// reached the command. The guard is the process that supervises the command, and the caller is the troupectl that has
+// started the guard.
 //
 // The guard cannot conclude that from its own signal. An init script finds a service by its executable, as
 // start-stop-daemon --exec and pidof do. It therefore signals the caller and the guard, which both run troupectl, but
@@ -55,8 +56,9 @@ type sighting struct {
 	time   time.Time
 }
 
-// startSignalProbe starts a signalProbe, and waits until it is ready. If the shell cannot be started, the result is a
-// probe without a shell. That is not an error, because a command must also run in a container image that has no shell.
+// startSignalProbe starts a signalProbe, an idle shell that reports the signals to this process group, and waits until
+// it is ready. If the shell cannot be started, the result is a probe without a shell. That is not an error, because a
+// command must also run in a container image that has no shell.
 func startSignalProbe(shell string, command ...string) *signalProbe {
 	w := &signalProbe{sightings: make(chan sighting, sightingsMax), latest: map[syscall.Signal]time.Time{}}
 	if !commandSharesGroup || w.start(shell, command) != nil {
@@ -98,9 +100,9 @@ func (w *signalProbe) listen(output io.Reader) {
 	}
 }
 
-// saw reports whether the probe has just received sig, or receives it within wait. If the probe has no running shell,
-// saw guesses. It assumes that SIGTERM comes from an init script and returns false, and that any other signal comes
-// from a terminal and returns true.
+// saw reports whether the probe's shell has just received sig, or receives it within wait, which means that sig went to
+// the whole process group. If the probe has no running shell, saw guesses. It assumes that SIGTERM comes from an init
+// script and returns false, and that any other signal comes from a terminal and returns true.
 func (w *signalProbe) saw(sig syscall.Signal, wait time.Duration) bool {
 	late := time.After(wait)
 	for time.Since(w.latest[sig]) >= sameSignalWindow {

@@ -14,9 +14,10 @@ import (
 // commandSharesGroup is true if a signal to the guard's process group also reaches the command.
 const commandSharesGroup = true
 
-// startTree starts the command. It first makes the guard a subreaper, which adopts the command's orphans. All processes
-// that the command starts therefore stay descendants of the guard, even after setsid. The command remains in the
-// caller's process group, and so can use the terminal.
+// startTree starts the command. It first makes this process, the guard, a subreaper that adopts the command's orphans.
+// All processes that the command starts then stay descendants of the guard, even after setsid. If the guard cannot
+// become a subreaper, startTree only prints a warning. The command remains in the caller's process group, and so can
+// use the terminal.
 func startTree(cmd *exec.Cmd) error {
 	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // the guard works under any name
 
