@@ -52,8 +52,9 @@ func clusterFlag(e *cli.Env, cmd *cobra.Command) func(context.Context) (endpoint
 // addresses returns the address at which to ask m, and the address to print for m. forwarded is an address from
 // --endpoints that is known to lead to m, or "".
 //
-// With a forwarded address, memberlist.Printed chooses what to print. Without one, m is asked at its first client URL.
-// That URL is printed unchanged, because another member may respond there.
+// With a forwarded address, memberlist.Printed chooses what to print, and prefers an advertised URL that other machines
+// can use. Without one, m is asked at its first client URL. That URL is printed unchanged, because another member may
+// respond there.
 func addresses(members []*pb.Member, m *pb.Member, forwarded string) (dialled, printed string) {
 	if forwarded == "" {
 		first := urltext.Plain(m.ClientURLs[0])
