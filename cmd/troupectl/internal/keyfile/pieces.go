@@ -8,17 +8,18 @@ import (
 // pieceLines is the number of lines that parseInPieces normally passes to the YAML library at a time.
 const pieceLines = 2000
 
-// parseInPieces parses a long file that begins like an export, in pieces of about size lines. If ok is true, the result
-// is the same as from parseLines. ok is false for any other kind of file, and for every file that parseLines would
-// reject. The caller then parses the whole file with parseLines, so that all error messages come from one place.
+// parseInPieces parses a long file that begins like the output of `troupectl export`, in pieces of about size lines. If
+// ok is true, the result is the same as from parseLines. ok is false for any other kind of file, and for every file
+// that parseLines would reject. The caller then parses the whole file with parseLines, so that all error messages come
+// from one place.
 //
 // The purpose is to save memory: the YAML library builds a tree of the whole document, which is many times larger than
 // the text. So each call of the library gets only the header, which ends with the line "keys:", and one piece of the
 // remaining lines.
 //
-// A piece may end in the middle of its last value. So its last key-value pair is dropped, and the next piece begins at
-// that pair's line. This way only the library decides where a pair begins. If the library rejects a piece, the piece
-// may have ended inside quotes, so it is tried again with twice as many lines.
+// A piece may end in the middle of its last value. So unless the piece ends the file, its last key-value pair is
+// dropped, and the next piece begins at that pair's line. This way only the library decides where a pair begins. If the
+// library rejects a piece, the piece may have ended inside quotes, so it is tried again with twice as many lines.
 func parseInPieces(lines []string, size int) (file File, ok bool) {
 	start := slices.Index(lines, "keys:\n") + 1
 	if start == 0 || len(lines) <= start+size {
@@ -53,9 +54,9 @@ func parseInPieces(lines []string, size int) (file File, ok bool) {
 	return file, !repeatsName(file.Pairs)
 }
 
-// endOfValue advances end, the end of a piece, past any lines that follow a trailing backslash. Those lines continue a
-// multi-line value that Entry has written with quotedLines. This is only an optimization: it saves parseInPieces from
-// retrying a piece that ends inside such a value.
+// endOfValue advances end, the line index at which a separately parsed piece of the file ends, past any lines that
+// follow a trailing backslash. In an export, those lines continue a multi-line value in double quotes. This is only an
+// optimization: it saves parseInPieces from retrying a piece that ends inside such a value.
 func endOfValue(lines []string, end int) int {
 	for end < len(lines) && strings.HasSuffix(lines[end-1], "\\\n") {
 		end++

@@ -35,9 +35,9 @@ type Pair struct {
 	Line        int
 }
 
-// Parse parses a key file. It reads every YAML scalar as text, so 007 does not become a number, nor "no" a boolean. It
-// rejects anything that YAML may interpret differently from what the file's author intended, with an error that
-// includes the line number.
+// Parse parses a key file, the YAML format of `troupectl export`. It reads every YAML scalar as text, so 007 does not
+// become a number, nor "no" a boolean. It rejects constructs that YAML may interpret differently from what the file's
+// author intended, such as anchors and null values, with an error that includes the line number.
 func Parse(data string) (File, error) {
 	lines, err := splitLines(data)
 	if err != nil {

@@ -8,9 +8,9 @@
 //	    Welcome.
 //	  logo: !!binary iVBORw==
 //
-// Git and editors change line ends, and trim blanks at the end of a line or of the file. So the writer never puts a
-// byte of a value in such a place. The package has its own writer, because a YAML library's encoder does not promise
-// that, and needs the whole document in memory.
+// Git and editors change line ends, and trim blanks at the end of a line or of the file. So the writer escapes a
+// value's carriage returns, the blanks at the ends of its lines, and its trailing empty lines. The package has its own
+// writer, because a YAML library's encoder does not promise that, and needs the whole document in memory.
 package keyfile
 
 import (
