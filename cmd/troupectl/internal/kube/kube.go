@@ -105,7 +105,7 @@ var managedFields = regexp.MustCompile(
 	`\AapiVersion: .*\nkind: .*\nmetadata:\n(?: .*\n|\n)*?(  managedFields:\n(?:  [- ] .*\n|\n)+)`)
 
 // CutManagedFields splits the YAML from Decode into the lines of metadata.managedFields, and the text before and after
-// them. If the object has no managedFields, the whole YAML is returned as before.
+// them. If the object has no managedFields, the first result is the whole YAML.
 func CutManagedFields(yaml []byte) (before, managed, after []byte) {
 	match := managedFields.FindSubmatchIndex(yaml)
 	if match == nil {

@@ -10,8 +10,8 @@ import (
 )
 
 // tableText describes Kubernetes' protobuf messages, one on each line. A line has the message's name, followed by
-// NUMBER:NAME:TYPE for each field. The message of a kind is named APIVERSION.KIND. TYPE is a shape, followed by the
-// name of a message or of a type that decodeValue handles.
+// NUMBER:NAME:TYPE for each field. The message of a kind is named APIVERSION.KIND. TYPE is an optional prefix, such as
+// "[]" for a list (see the type shape), followed by the name of a message or of a type that decodeValue handles.
 //
 //go:embed table.txt
 var tableText string
