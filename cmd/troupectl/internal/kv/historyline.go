@@ -29,8 +29,8 @@ type change struct {
 	Revert  string       `json:"revert,omitempty"`
 }
 
-// when returns the text for the time column. It shows no bound for a change with TimeUnknown, because with --since,
-// "before 14:01:20" would suggest that the change lies within the requested period.
+// when returns the text for the time column. If c.TimeUnknown is set, it shows not even an upper bound for the change's
+// time. With --since, a text such as "before 14:01:20" would suggest that the change lies within the requested period.
 func (c change) when(now time.Time) string {
 	if c.TimeUnknown {
 		return times.Span{}.Text(now)

@@ -65,8 +65,9 @@ type watcher struct {
 	unanswered atomic.Int64
 }
 
-// run watches until ctx ends, the watch has passed w.through, or an error occurs that a new stream would not fix. Once
-// an endless watch has been established, run keeps reconnecting through an outage of any length.
+// run watches until ctx ends, the watch has passed its last revision w.through, or an error occurs that a new stream
+// would not fix. Once an endless watch has been established, run keeps reconnecting through an outage of any length. In
+// all other cases it gives up after --command-timeout without a working stream.
 func (w *watcher) run(ctx context.Context) error {
 	starting, cancel := w.env.Timeout(ctx)
 	defer func() { cancel() }()
