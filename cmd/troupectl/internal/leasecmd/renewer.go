@@ -17,8 +17,9 @@ import (
 const (
 	// RetryDelay is the pause before a request that failed for a transient reason is repeated.
 	RetryDelay = 100 * time.Millisecond
-	// firstTimeout is how long the first attempt at a renewal waits for a response, before the next endpoint is tried. The
-	// timeout doubles each time that it expires, so that a renewal can still succeed on a cluster that is merely slow.
+	// firstTimeout is how long the first attempt at a renewal waits for a response, before the next endpoint is tried.
+	// Renew shortens it to a third of the time until the caller's deadline, if that is less. The timeout doubles each time
+	// that it expires, so that a renewal can still succeed on a cluster that is merely slow.
 	firstTimeout = time.Second
 )
 
