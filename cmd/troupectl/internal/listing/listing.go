@@ -122,8 +122,9 @@ func List(ctx context.Context, kv clientv3.KV, q Query, options ...clientv3.OpOp
 		case len(page.Entries) > 1 && !time.Now().Before(deadline):
 			return page.cut(len(page.Entries) - 1), nil // omit the last entry, whose count is not known yet
 		case len(page.Entries) > before+1:
-			// Grow the batch, but only as far as that pays off. Either the batch loads no more keys than the small batches that
-			// it replaces, or loading it costs no more than one walk over the rest of the range.
+			// Ask for more keys in the next read, but only as far as that pays off. Either the larger read loads no more keys
+			// than the small reads that it replaces, or loading them costs no more than etcd's counting of the rest of the
+			// range, which every read causes.
 			saved := len(page.Entries) - before - 1
 			batch = min(4*batch, batchKeysMax, max(saved*batchKeysMin, int(r.Count/keysWalkedPerLoad)))
 		default:
