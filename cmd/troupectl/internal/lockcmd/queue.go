@@ -89,8 +89,9 @@ func (s *session) awaitTurn(ctx context.Context, value string) (*clientv3.GetRes
 	}
 }
 
-// readOwn reads the session's key. If the key is missing, or its create revision differs from created, the key has lost
-// its place in the queue. readOwn then ends the session with errEnded.
+// readOwn reads the key with which this session contends for a lock or an election. If the key is missing, or its
+// create revision differs from created, the key has lost its place in the queue. readOwn then ends the session with
+// errEnded.
 func (s *session) readOwn(ctx context.Context, created int64) (*clientv3.GetResponse, error) {
 	own, err := s.get(ctx, s.key())
 	if err == nil && (len(own.Kvs) == 0 || own.Kvs[0].CreateRevision != created) {

@@ -57,8 +57,8 @@ func openSession(ctx context.Context, st store, seconds int64) (*session, error)
 	}
 	s := &session{store: st, lease: granted.ID, renewed: make(chan struct{}, 1)}
 	renewer := &leasecmd.Renewer{Client: st.client, ID: granted.ID}
-	// Renew the lease at once, and count the first term from that renewal. The grant may have waited for a raft election,
-	// so a term that counted from the grant could already be over.
+	// Renew the lease at once, and count its TTL from when that renewal was sent. The grant may have waited for a raft
+	// election, so a TTL that counted from the sending of the grant could already be over.
 	if err := s.renew(limited, renewer); err != nil {
 		return nil, st.env.ExplainNoResponse(ctx, err)
 	}
