@@ -179,9 +179,9 @@ func (m *Member) preferGiven(responses []response) {
 // Printed returns the address that a report shows for a member which was reached at the address dialled.
 //
 // Scripts pass that address on to other machines, so Printed prefers an advertised URL that leads from any machine to
-// this member alone. That excludes localhost, and a URL that several members advertise, such as a load balancer's. If
-// dialled is one of the remaining URLs, or if none remains, Printed returns dialled. Otherwise it returns the first
-// remaining URL.
+// this member alone. That excludes Unix sockets, localhost, and a URL that several members advertise, such as a load
+// balancer's. If dialled is one of the remaining URLs, or if none remains, Printed returns dialled. Otherwise it
+// returns the first remaining URL.
 //
 // Errors and suggested commands do not use Printed, and always show the dialled address.
 func Printed(members []*pb.Member, advertised []string, dialled string) string {
