@@ -1,8 +1,9 @@
 package mirror
 
-// The checkpoint is a key in the destination that records how far the copy has got. Every transaction of the mirror
-// replaces the checkpoint, and has the condition that the checkpoint is still the version that the mirror last saw.
-// That has two consequences:
+// The checkpoint is a key in the destination that records how far the copy has got. The mirror writes in transactions
+// that also replace the checkpoint, on the condition that it is still the version that the mirror last saw. The
+// exceptions are changes too large to share a transaction with the checkpoint (writeAlone), and deletions in a full
+// destination (withoutCheckpoint). Apart from those, the rule has two consequences:
 //
 //   - If a key of the copy has a later ModRevision than the checkpoint, another client has written the key. others.go
 //     explains how the mirror recognizes other clients' writes at earlier revisions.
@@ -33,9 +34,9 @@ const (
 	putKeyBytesMax = 1024
 )
 
-// checkpoint is the value of the checkpoint key, which is stored as JSON. The key consists of checkpointPrefix, the
-// destination's prefix and, if --name is set, "#NAME". Other releases read this format. They ignore unknown fields, and
-// reject a checkpoint with another Format.
+// checkpoint is the JSON value of the key in the destination in which the mirror records its progress. The key consists
+// of checkpointPrefix, the destination's prefix and, if --name is set, "#NAME". Other releases read this format. They
+// ignore unknown fields, and reject a checkpoint with another Format.
 type checkpoint struct {
 	Format int `json:"format"`
 	// Nonce is random, so that a mirror can tell its own checkpoint from an otherwise equal checkpoint of another mirror.
@@ -49,10 +50,10 @@ type checkpoint struct {
 	Put     *knownPut `json:"put,omitempty"`
 	Log     logPoint  `json:"log,omitzero"`
 	Copied  span      `json:"copied"`
-	// Others are ranges of revisions in the destination that other clients have made. Previous is the last revision that
-	// the mirror had accounted for when it wrote the checkpoint. Any revisions between Previous and the checkpoint's own
-	// revision also belong to other clients. They are not in Others, because the mirror cannot know in advance which
-	// revision its write will get.
+	// Others are ranges of revisions in the destination that other clients have made, at most storedGapsMax of them.
+	// Previous is the last revision that the mirror had accounted for when it wrote the checkpoint. Any revisions between
+	// Previous and the checkpoint's own revision also belong to other clients. They are not in Others, because the mirror
+	// cannot know in advance which revision its write will get.
 	Others   gaps  `json:"others,omitempty"`
 	Previous int64 `json:"previous,omitempty"`
 	// Announced contains the digests of changes that are too large to share a transaction with the checkpoint. The mirror
@@ -66,8 +67,9 @@ type checkpoint struct {
 	Proof     proof     `json:"proof,omitzero"`
 }
 
-// span is the range of the source's revisions whose changes have all reached the copy. From is 0 once a comparison has
-// finished, because the copy then reflects all revisions up to Through.
+// span is the range of the source's revisions whose changes have all reached the copy in the destination. From is 0
+// once the mirror has compared all keys of both clusters and corrected the copy, because the copy then reflects all
+// revisions up to Through.
 type span struct {
 	From    int64 `json:"from,omitempty"`
 	Through int64 `json:"through"`
@@ -98,8 +100,9 @@ type memory struct {
 	// saved is the checkpoint in the destination. savedAt is the checkpoint's ModRevision, or 0 if there is no checkpoint.
 	saved   checkpoint
 	savedAt int64
-	// examinedAt is a revision of the destination up to which the mirror has accounted for all writes. It stays ahead of
-	// savedAt only while the destination is full, and therefore accepts no new checkpoint.
+	// examinedAt is a revision of the destination up to which the mirror has checked the copy for other clients' writes.
+	// It can stay ahead of savedAt, the ModRevision of the checkpoint key, for example while the destination is full, and
+	// therefore accepts no new checkpoint.
 	examinedAt int64
 	// sent is the last checkpoint that the mirror has tried to write, and sentValue is its JSON. sentChanges are the
 	// changes in the same transaction.
@@ -112,8 +115,9 @@ type memory struct {
 	discarded int64
 }
 
-// storedGaps returns the ranges of other clients' revisions that the saved checkpoint records. It leaves out the ranges
-// after the checkpoint's own revision, which a restore of the destination has removed.
+// storedGaps returns the ranges of the destination's revisions that other clients have made, according to the
+// checkpoint, the key in which the mirror records its progress. It leaves out the ranges after the checkpoint's own
+// revision, which a restore of the destination has removed.
 func (m *memory) storedGaps() gaps {
 	end, _ := m.saved.Others.find(m.savedAt)
 	return slices.Clone(m.saved.Others[:end]).between(m.saved.Previous, m.savedAt)
@@ -132,13 +136,15 @@ func (m *mirror) nextCheckpoint(copied span) checkpoint {
 	return next
 }
 
-// flatOpsMax is the most changes that a transaction without per-key conditions lists directly. A larger number is split
-// between two nested transactions, whose operations the server counts separately. That way, 128 changes and the
-// checkpoint still fit a --max-txn-ops of 128.
+// flatOpsMax is the most changes that a transaction to the destination lists directly, if its only condition is on the
+// mirror's checkpoint key. A larger number is split between two nested transactions, whose operations the server counts
+// separately. That way, 128 changes and the checkpoint still fit a --max-txn-ops of 128.
 const flatOpsMax = 5
 
-// transaction returns the request that applies changes and replaces the checkpoint with next. If a condition fails, the
-// request reads the checkpoint instead. transaction also stores next and changes in m.sent and m.sentChanges.
+// transaction returns the request that applies changes to the destination, and replaces the checkpoint, the key with
+// the mirror's progress, with the value next. The request has the conditions that the checkpoint is unchanged, and that
+// each key is as its change expects. If a condition fails, the request reads the checkpoint instead. transaction also
+// stores next and changes in m.sent and m.sentChanges.
 func (m *mirror) transaction(changes []change, next checkpoint) *pb.TxnRequest {
 	next.Nonce = rand.Uint32() //nolint:gosec // it is no secret
 	m.sent, m.sentChanges = next, changes
@@ -172,9 +178,9 @@ func (m *mirror) transaction(changes []change, next checkpoint) *pb.TxnRequest {
 	}
 }
 
-// withoutCheckpoint returns txn without the put of the checkpoint. It is for a full destination, which accepts
-// deletions but no puts. The old checkpoint is then merely behind, which is harmless: the next start finds the deleted
-// keys missing on both sides.
+// withoutCheckpoint returns txn without the put of the checkpoint, the key with the mirror's progress. It is for a full
+// destination, which accepts deletions but no puts. The old checkpoint is then merely behind, which is harmless: the
+// next start finds the deleted keys missing on both sides.
 func withoutCheckpoint(txn *pb.TxnRequest) *pb.TxnRequest {
 	return &pb.TxnRequest{Compare: txn.Compare, Success: txn.Success[:len(txn.Success)-1], Failure: txn.Failure}
 }
@@ -183,11 +189,12 @@ func nested(ops []*pb.RequestOp) *pb.RequestOp {
 	return &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Success: ops}}}
 }
 
-// settle updates the mirror's memory from the response to a transaction. hasCheckpoint tells whether the transaction
-// included the put of the checkpoint.
+// settle updates m.memory from the response to a write transaction in the destination. hasCheckpoint tells whether the
+// transaction included the put of the checkpoint, the key with the mirror's progress.
 //
 // A failed condition is not an error if the destination already has the sent checkpoint, because an earlier attempt has
-// then succeeded. If only the condition on a key of the copy has failed, settle returns errUnexpected.
+// then succeeded. If only the condition on a key of the copy has failed, settle returns errUnexpected. If the
+// checkpoint has changed in any other way, it returns errCheckpointMoved.
 func (m *mirror) settle(r *pb.TxnResponse, hasCheckpoint bool) error {
 	if err := m.checkDestination(r.Header); err != nil {
 		return err
@@ -212,9 +219,10 @@ func (m *mirror) settle(r *pb.TxnResponse, hasCheckpoint bool) error {
 
 var errCheckpointMoved = fmt.Errorf("another mirror writes to the copy, or the destination has gone back: %w", errAgain)
 
-// recognize checks found, the checkpoint key as read from the destination, which is nil if the key is missing. If found
-// is the checkpoint that the mirror has last sent, recognize records that write as successful. If it is neither that
-// nor the saved checkpoint, recognize returns errCheckpointMoved.
+// recognize checks whether anybody else has changed the checkpoint, the key with the mirror's progress. found is that
+// key as read from the destination, or nil if it is missing. If found is the checkpoint that the mirror has last sent,
+// recognize records that write as successful. If it is neither that nor the last checkpoint known to be stored,
+// recognize returns errCheckpointMoved.
 func (m *mirror) recognize(found *mvccpb.KeyValue) error {
 	switch {
 	case found != nil && bytes.Equal(found.Value, m.sentValue):

@@ -4,9 +4,10 @@ package mirror
 // revisions (see others.go) only from the response to its own transaction. By then, that transaction may already have
 // overwritten what another client wrote.
 //
-// So each change carries the condition that its key is still as the mirror has left it. One condition for each key fits
-// within --max-txn-ops, because the server counts conditions separately from operations. If a condition fails, the
-// mirror reads the keys, and stops only if a change would really undo another client's write.
+// So a change normally carries the condition that its key is still as the mirror has left it. expectNothing and
+// commitGuarded describe the exceptions. One condition for each key fits within --max-txn-ops, because the server
+// counts conditions separately from operations. If a condition fails, the mirror reads the keys, and stops only if a
+// change would really undo another client's write.
 
 import (
 	"bytes"
@@ -44,8 +45,9 @@ func (e expectation) then(next expectation) expectation {
 	return e
 }
 
-// expectationOf returns what the change for a source event expects of its key in the copy. A replay with --rev expects
-// less than a normal run. Its copy may lack the keys that were created before --rev, and may already have keys from an
+// expectationOf returns the state that a key must have in the copy, such as present or absent, for the mirror to apply
+// event from the source to it. A run with --rev, which replays the source's events from that revision, expects less
+// than a normal run. Its copy may lack the keys that were created before --rev, and may already have keys from an
 // earlier run of the same replay.
 func (o *options) expectationOf(event *mvccpb.Event) expectation {
 	switch {
@@ -61,9 +63,9 @@ func (o *options) expectationOf(event *mvccpb.Event) expectation {
 	return expectAbsent
 }
 
-// condition returns the comparison that enforces the expectation of c, or nil if none is needed. needsKey is true if
-// the key must exist, but the comparison would also succeed after another client has deleted the key. The caller must
-// then check for a missing key in another way.
+// condition returns the transaction's comparison that checks c.expects, the state in which c must find its key in the
+// destination. It returns nil if no check is needed. needsKey is true if the key must exist, but the comparison would
+// also succeed after another client has deleted the key. The caller must then check for a missing key in another way.
 func (h *history) condition(c change) (_ *pb.Compare, needsKey bool) {
 	result := pb.Compare_EQUAL
 	revision := h.ownPut(c.key)
@@ -100,12 +102,13 @@ func (h *history) undoes(c change, found *mvccpb.KeyValue) string {
 // errUnexpected means that a transaction has changed nothing, because the condition on a key of the copy has failed.
 var errUnexpected = errors.New("a key of the copy is not as expected")
 
-// commitGuarded is like commit, but also handles the changes' expectations. If a condition fails, it calls inspect and
-// tries again.
+// commitGuarded writes changes to the destination like commit, but also handles the failure of a condition on one of
+// their keys. It then calls inspect, which returns an error if a change would undo another client's write. If no change
+// would, commitGuarded tries again.
 //
-// whole is true if the changes must not be split, because they are a single unit. If such changes do not fit into one
-// transaction together with their conditions, commitGuarded inspects the keys, and then commits the changes without
-// conditions.
+// whole is true if the changes must not be split, because they are one revision of the source, or a single change. If
+// such changes do not fit into one transaction together with their conditions, commitGuarded inspects the keys, and
+// then commits the changes without conditions.
 func (m *mirror) commitGuarded(ctx context.Context, changes []change, copied span, whole bool) error {
 	guarded := changes[0].expects != expectNothing
 	if full := len(changes) >= m.opsMax() && len(changes) > flatOpsMax; !guarded || !full {
@@ -166,7 +169,7 @@ func (m *mirror) inspect(ctx context.Context, changes []change) error {
 // protectKey returns an error if c would undo another client's write. found is the key's version in the copy, or nil.
 // There are two exceptions.
 //
-// If the other client has only put the value that the key already had, the change may go ahead.
+// If the other client has only put the value that the key already had, without a lease, the change may go ahead.
 //
 // If the other client has put the same value as c, the change is redundant and must not be written. c may be an echo of
 // that very put, which a mirror of the opposite direction has copied to the source. Writing it would detach the key
