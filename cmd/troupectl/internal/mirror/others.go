@@ -2,19 +2,20 @@ package mirror
 
 // This file tracks which revisions of the destination other clients have made.
 //
-// Applications may fail over to the copy while the mirror still runs. The mirror's next transaction moves the
-// checkpoint past their writes, so comparing a key's revision with the checkpoint's does not show who has written the
-// key. But the mirror remembers the revisions of its own writes, and the gaps between those belong to other clients. If
-// the mirror has written at revisions 10 and 14, a key with the ModRevision 12 is not from the mirror.
+// Applications may fail over to the copy in the destination while the mirror still runs. The mirror's next transaction
+// rewrites the checkpoint, the key in which it records its progress. The checkpoint is then newer than their writes, so
+// comparing a key's revision with the checkpoint's does not show who has written the key. But the mirror remembers the
+// revisions of its own writes, and the gaps between those belong to other clients. If the mirror has written at
+// revisions 10 and 14, a key with the ModRevision 12 is not from the mirror.
 //
-// Most gaps are harmless writes outside the prefix. So while there are gaps, the mirror watches the prefix in the
-// destination, and forgets each gap for which the watch has no event. The mirror never waits for that watch. Until the
-// watch has caught up, the conditions on the mirror's writes (conditions.go) and the gaps in the checkpoint protect the
-// copy.
+// Most gaps are harmless writes outside the prefix. So while there are gaps, a mirror without --once or --dry-run
+// watches the prefix in the destination, and forgets each gap for which the watch has no event. The mirror never waits
+// for that watch. Until the watch has caught up, the conditions on the mirror's writes (conditions.go) and the gaps in
+// the checkpoint protect the copy.
 //
 // The effect of the first event from another client depends on --prune:
-//   - With --prune, the whole prefix belongs to the mirror. So the mirror runs a comparison, which decides whether it
-//     must stop.
+//   - With --prune, the whole prefix belongs to the mirror. So the mirror compares all keys of both sides again, and
+//     stops if it would undo that client's write.
 //   - Without --prune, other clients may keep their own keys under the prefix, and may write them faster than the link
 //     to the mirror can carry the events. So the mirror only ends the watch.
 
@@ -95,11 +96,13 @@ type history struct {
 	own map[uint64]int64
 	// shared is true once the watch has shown that another client writes under the prefix.
 	shared bool
-	// proven are revisions that are known not to be the ModRevision of any key of another client. provenance.go uses them
-	// to decide whether a key that only the destination has may be deleted.
+	// proven holds ranges of the destination's revisions that are known not to be the ModRevision of any key of another
+	// client. A key with such a ModRevision was copied from the source, so the mirror may delete it if the source no
+	// longer has it (see provenance.go).
 	proven gaps
-	// forgotten is a revision up to which gaps have been dropped because of gapsMax. Up to that revision, the watch may
-	// mistake another client's write for the mirror's own, so the watch proves nothing there.
+	// forgotten is the destination's revision at which gaps, the list of other clients' revisions, last exceeded gapsMax
+	// and lost entries. Up to that revision, an event from another client may look like the mirror's own write. So the
+	// watch of the destination is no evidence of who has written those revisions.
 	forgotten int64
 }
 
@@ -223,8 +226,9 @@ func (l *lookout) close() {
 var errOthersWrite = fmt.Errorf("somebody else has written to the copy: %w", errAgain)
 
 // watchCopy handles the responses that the watch of the destination has delivered so far, without waiting for more. It
-// opens the watch if there are unwatched revisions, also after a stream has failed, and closes the watch when it is no
-// longer needed. With --prune, it returns errOthersWrite if another client has written under the prefix.
+// opens the watch if the destination has revisions that may hold other clients' writes, also after a stream has failed,
+// and closes the watch when it is no longer needed. With --prune, it returns errOthersWrite if another client has
+// written under the prefix. It does nothing with --once or --dry-run, or once the watch has found such a write.
 func (m *mirror) watchCopy(ctx context.Context) error {
 	l, h := &m.lookout, &m.history
 	if m.ends() || h.shared {

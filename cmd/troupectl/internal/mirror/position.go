@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// sightingsMax limits the length of position.ahead during a long outage. Later revisions then share the time of the
-// last entry, so the lag is overstated while the mirror catches up.
+// sightingsMax limits the length of position.ahead during a long outage. That list holds the source's revisions that
+// are not copied yet, each with the time at which the mirror first saw it. Once the list is full, later revisions share
+// the time of the last entry, so the lag is overstated while the mirror catches up.
 const sightingsMax = 4096
 
 // position tracks how far the copy has got, and how far it lags behind the source. Revisions carry no time, so the lag

@@ -7,9 +7,10 @@ package mirror
 // mirror must delete the token, but leave the other client's key. It tells them apart by the key's ModRevision in the
 // destination. Either of two proofs shows that the key came from the source:
 //
-//   - The revision is among the proven revisions, at which no key of another client was written. The checkpoint lists
-//     them. After a comparison, all earlier revisions are proven, except those of the kept keys that only the
-//     destination has. Later, the mirror adds its own revisions, and those in which its watch has seen no other client.
+//   - The revision is among the proven revisions, at which no key of another client was written. The checkpoint, the
+//     key in which the mirror records its progress, lists them. After the mirror has compared all keys of both sides,
+//     all earlier revisions are proven, except those of the kept keys that only the destination has. Later, the mirror
+//     adds its own revisions, and those in which its watch has seen no other client.
 //   - The destination's history shows that the transaction at that revision also wrote the checkpoint. A checkpoint of
 //     troupectl 0.12 does not count. It may belong to an earlier source, whose keys the operator has kept with
 //     --overwrite.
@@ -35,9 +36,9 @@ const (
 	// more, the longest ranges are kept.
 	provenMax       = 1024
 	storedProvenMax = 8
-	// historyTimeMax limits the total time that one comparison spends reading the destination's history to prove that keys
-	// came from the source. Other clients may have millions of keys there, and the comparison must finish before the
-	// source's next compaction.
+	// historyTimeMax limits the total time that one comparison of the two clusters' keys spends reading the destination's
+	// history to prove that keys came from the source. Other clients may have millions of keys there, and the comparison
+	// must finish before the source's next compaction.
 	historyTimeMax = 10 * time.Second
 )
 
@@ -112,8 +113,8 @@ const (
 )
 
 // doubtAbout returns the reason, if any, to suspect that the source has lost keys. then is the source's revision and
-// raft index at the checkpoint, and now is the current pair. empty tells whether the source has no key under the
-// prefix.
+// raft index when the mirror last saved its progress, and now is the current pair. empty tells whether the source has
+// no key under the prefix.
 //
 // A raft entry creates at most one revision, even if it is a transaction or the expiry of a lease. So the revision
 // normally cannot grow by more than the index. A restore keeps or raises the revision, but begins a new log with a low
@@ -130,9 +131,12 @@ func doubtAbout(then, now logPoint, empty bool) sourceDoubt {
 	return doubtNone
 }
 
-// reviewProofs discards the proofs that keys came from the source, if the source may have lost keys. It must run before
-// the comparison's first write. That write replaces checkpoint.Log, so a later run would no longer see the reason for
-// the doubt.
+// reviewProofs checks whether the source may have lost keys, for example in a restore. If so, it discards the evidence
+// of which keys in the destination were copied from the source, so that this evidence cannot get the lost keys deleted
+// there too.
+//
+// reviewProofs must run before the comparison's first write. That write replaces checkpoint.Log, the source's saved
+// revision and raft index, so a later run could no longer detect the restore.
 func (c *comparison) reviewProofs(ctx context.Context) error {
 	first, err := c.original.peek(ctx)
 	if err != nil {
@@ -155,9 +159,12 @@ func (c *comparison) reviewProofs(ctx context.Context) error {
 	return nil
 }
 
-// storedProof returns the proven revisions that the saved checkpoint lists, plus the checkpoint's own revision. It
-// returns nil if those numbers cannot be this destination's revisions. That is so if the checkpoint names another
-// cluster, or if its own revision is not later than its field Previous.
+// storedProof returns the destination's revisions that are known to hold only keys copied from the source. These are
+// the revisions that the checkpoint (the mirror's progress key) lists, plus the checkpoint's own ModRevision.
+//
+// storedProof returns nil if those numbers cannot be this destination's revisions. That is so if the checkpoint names
+// another cluster, or if its ModRevision is not later than checkpoint.Previous, a revision from before the checkpoint
+// was written.
 func (m *mirror) storedProof() gaps {
 	if m.saved.Proof.Cluster != m.destination.id || m.saved.Previous >= m.savedAt {
 		return nil

@@ -43,7 +43,9 @@ type logPoint struct {
 // passed to cluster.observe.
 //
 // A raft entry creates at most one revision, so only a restore lets the revision grow by more than the raft index.
-// checkBump reports a restore if it sees such a jump, and the last revision that the mirror saw is also compacted.
+// checkBump reports a restore if it sees such a jump, and the last revision that the mirror saw is also compacted. A
+// jump must exceed the growth of the index by more than logSlack. If the index is unknown, a jump of at least bumpMin
+// revisions counts.
 func (m *mirror) checkBump(ctx context.Context, header *pb.ResponseHeader) error {
 	last := m.source.revision
 	known := m.log
@@ -95,7 +97,8 @@ type knownPut struct {
 	// ValueHash is the value's SHA-256.
 	ValueHash []byte `json:"hash"`
 	// SeenAt is a revision at which the key had this value, and at which it can be read again. It can be later than
-	// Revision, because a comparison also finds puts whose own revision is already compacted.
+	// Revision, because the mirror also learns of puts by reading the source's keys, and a put's own revision may be
+	// compacted by then.
 	SeenAt int64 `json:"seen_at"`
 }
 
@@ -104,8 +107,9 @@ func (p *knownPut) is(pair *mvccpb.KeyValue) bool {
 	return pair.GetModRevision() == p.Revision && bytes.Equal(hash(pair.GetValue()), p.ValueHash)
 }
 
-// notePut stores pair as m.lastPut, unless a newer put is already known. Only the newest put is needed, because a
-// backup that lacks any of the puts also lacks the newest.
+// notePut stores pair as m.lastPut, unless a newer put is already known. The mirror later checks that the source still
+// has this put, to detect a restore from a backup. Only the newest put is needed, because a backup that lacks any of
+// the puts also lacks the newest.
 func (m *mirror) notePut(pair *mvccpb.KeyValue, seenAt int64) {
 	if m.lastPut == nil || pair.ModRevision >= m.lastPut.Revision {
 		m.lastPut = &knownPut{Key: pair.Key, Revision: pair.ModRevision, ValueHash: hash(pair.Value), SeenAt: seenAt}
@@ -132,8 +136,9 @@ func newestPut(events []*mvccpb.Event) *mvccpb.KeyValue {
 	return nil
 }
 
-// verifySource returns an error if the source was restored. It polls the source, and checks that the source's history
-// still has m.lastPut. It runs before the mirror applies anything from a new watch stream or a new page.
+// verifySource returns an error if it finds evidence that the source was restored. It checks the source's cluster ID
+// and revision, and that the source's history still has m.lastPut, the newest put that the mirror has seen. It runs
+// before the mirror applies anything from a new watch stream, or from a new page of a range read.
 //
 // If the put's revision is compacted, verifySource checks the key's current version instead. A missing or newer version
 // proves nothing, because ordinary writes explain both. Any other version that differs from the put proves a restore.

@@ -32,9 +32,9 @@ func (m *mirror) resume(ctx context.Context) error {
 	return m.refuseSwappedSides(ctx, opposites)
 }
 
-// continueTimeline loads the checkpoint, and returns an error unless the source is still on the timeline that the
-// checkpoint describes. With --overwrite or --dry-run, it only warns about a restored or replaced source, and discards
-// the checkpoint's contents.
+// continueTimeline loads the checkpoint, the key in which the mirror records its progress. It returns an error if the
+// source has been restored or replaced since the checkpoint was written. With --overwrite or --dry-run, it only warns
+// about that, and discards the checkpoint's contents. It also fails if the mirror would copy its own writes.
 func (m *mirror) continueTimeline(ctx context.Context) error {
 	if err := m.retry(ctx, m.source, m.verifySource); err != nil {
 		return err
@@ -95,11 +95,12 @@ func (m *mirror) verifySaved(ctx context.Context) error {
 	return m.source.blame(sourceReplacedError{change})
 }
 
-// recordStop records in the checkpoint that the source was restored, so that the mirror also stops when a supervisor
-// starts it again.
+// recordStop records in the checkpoint, the mirror's progress key in the destination, that the source was restored, so
+// that the mirror also stops when a supervisor starts it again.
 //
-// It records nothing if the source's cluster ID or prefix differs from the checkpoint's. Every start detects that
-// difference anyway. It may also be an operator error, which must not stop the mirror that has the right source.
+// It records nothing in a dry run, or if a stop is already recorded. It also records nothing if the source's cluster ID
+// or prefix differs from the checkpoint's. Every start detects that difference anyway. It may also be an operator
+// error, which must not stop the mirror that has the right source.
 func (m *mirror) recordStop(ctx context.Context, change string) {
 	next := m.saved
 	sameSource := next.Format == checkpointFormat && next.Cluster == m.source.id && string(next.Prefix) == m.prefix
@@ -126,7 +127,7 @@ func (m *mirror) record(ctx context.Context, next checkpoint) {
 const probeTTL = time.Minute
 
 // refuseOwnSource returns an error if both sides are the same cluster and the prefixes overlap, so that the mirror
-// would copy its own writes.
+// would copy its own writes. A dry run skips this check.
 //
 // Equal cluster IDs do not prove that, because separate clusters that were bootstrapped with equal flags have equal
 // IDs. So refuseOwnSource grants a lease on one side, and looks for that lease on the other side. That needs no
@@ -168,8 +169,9 @@ func (m *mirror) refuseOwnSource(ctx context.Context) error {
 
 var errCopyTouched = fmt.Errorf("others may have written to the copy during an interruption: %w", errAgain)
 
-// confirmCopy runs before each write. After an interruption, it checks whether other clients may have written to the
-// copy meanwhile. If so, it returns errCopyTouched, which starts a new comparison.
+// confirmCopy runs before each attempt of commit, and at the end of a poll. After an interruption, such as an outage of
+// either cluster, it checks whether other clients may have written to the copy meanwhile. If so, it returns
+// errCopyTouched, which makes the mirror compare all keys of both sides again.
 //
 // confirmCopy makes no request that needs the source to be up, so the changes already received still reach the copy if
 // the source is lost.

@@ -1,7 +1,8 @@
 package mirror
 
-// This file stops a mirror that runs against the direction in which the operator has last copied. Such a mirror finds
-// the checkpoint of the opposite mirror in its own source. For a mirror from A to B, there are two cases:
+// This file stops a mirror that runs against the direction in which the operator has last copied. Each mirror records
+// its progress in its destination, in a key called the checkpoint. So a mirror with the wrong direction finds the
+// checkpoint of the opposite mirror in its own source. For a mirror from A to B, there are two cases:
 //
 //   - The mirror has no checkpoint in B. The operator has swapped the two sides by mistake, and the mirror would
 //     replace the production keys in B with their old copies from A.
@@ -43,8 +44,9 @@ type direction struct {
 
 func newDirectionID() uint32 { return 1 + rand.Uint32N(math.MaxUint32) } //nolint:gosec // it is no secret
 
-// opposite is the checkpoint of a mirror that appears to copy in the opposite direction. The checkpoint is stored in
-// this mirror's source, and names the cluster ID and the prefix of this mirror's destination as its own source.
+// opposite is the checkpoint (the progress key) of a mirror that appears to copy in the opposite direction. The
+// checkpoint is stored in this mirror's source, and names the cluster ID and the prefix of this mirror's destination as
+// its own source.
 type opposite struct {
 	checkpoint
 	key     []byte
@@ -57,20 +59,21 @@ type precedence int
 const (
 	precedenceOwn precedence = iota
 	precedenceOpposite
-	// precedenceFirstStart applies if this mirror has no checkpoint yet. The opposite mirror wins, unless this mirror's
-	// destination is empty. An empty destination has nothing to lose, and may be a rebuilt copy that was once the source
-	// of a failback.
+	// precedenceFirstStart applies if this mirror has not yet saved any progress, but a mirror has copied in the opposite
+	// direction. This mirror must then stop, unless this mirror's destination is empty. An empty destination has nothing
+	// to lose, and may be a rebuilt copy that was once the source of a failback.
 	precedenceFirstStart
 	// precedenceByRevisions applies if only the revisions suggest that the opposite mirror ran later. The opposite mirror
 	// wins, unless its source turns out to have been a third cluster.
 	precedenceByRevisions
 )
 
-// precedenceOver decides whether this mirror or the opposite mirror o may run. revision is the destination's current
-// revision.
+// precedenceOver decides whether this mirror or o, a mirror of the opposite direction, may run. revision is the
+// destination's current revision.
 //
-// Normally one direction lists the other as superseded. That is not so if one checkpoint is from troupectl 0.12, or if
-// the other mirror's user may not read this mirror's checkpoint. The revisions in the two checkpoints then decide.
+// Normally the checkpoint (the progress key) of the mirror that started later lists the other mirror's ID as
+// superseded, and the later mirror wins. That is not so if one checkpoint is from troupectl 0.12, or if the other
+// mirror's user may not read this mirror's checkpoint. The revisions in the two checkpoints then decide.
 func (m *memory) precedenceOver(o opposite, revision int64) precedence {
 	switch own := m.saved; {
 	case m.savedAt == 0:
@@ -85,8 +88,9 @@ func (m *memory) precedenceOver(o opposite, revision int64) precedence {
 	return precedenceOwn
 }
 
-// refuseSwappedSides returns an error if one of the opposite mirrors has precedence, unless --overwrite or --dry-run is
-// set. If it returns nil, the next checkpoint lists all of them as superseded.
+// refuseSwappedSides returns an error if this mirror must yield to one of opposites, the mirrors that have copied in
+// the opposite direction. With --overwrite or --dry-run, it only warns. If it returns nil, this mirror's next
+// checkpoint (its progress key) lists their IDs as superseded, which makes those mirrors stop.
 func (m *mirror) refuseSwappedSides(ctx context.Context, opposites []opposite) error {
 	var superseded []uint32
 	for _, o := range opposites {
@@ -145,9 +149,9 @@ func (m *mirror) destinationLacks(ctx context.Context, put *knownPut) (lacks boo
 	return lacks, err
 }
 
-// findOpposites reads the checkpoints of opposite mirrors from the source. It first tries one range that covers them
-// all, and then narrower reads, because a restricted user may have been granted only a single key. It keeps the allowed
-// requests in m.oppositeReads for later polls.
+// findOpposites reads from the source the checkpoints (progress keys) of mirrors that copy in the opposite direction.
+// It first tries one range that covers them all. If that is denied, it tries narrower reads, because a restricted user
+// may have been granted only a single key. It keeps the allowed requests in m.oppositeReads for later polls.
 func (m *mirror) findOpposites(ctx context.Context) (found []opposite, err error) {
 	unnamed := checkpointPrefix + m.prefix
 	named := &pb.RangeRequest{Key: []byte(unnamed + "#"), RangeEnd: []byte(unnamed + "$")}
@@ -167,8 +171,9 @@ func (m *mirror) findOpposites(ctx context.Context) (found []opposite, err error
 	return found, err
 }
 
-// readOpposites makes the requests in m.oppositeReads, and returns the opposite checkpoints that they find. It removes
-// each denied request from that list, because every repetition would leave a line in the source's audit log.
+// readOpposites makes the requests in m.oppositeReads, and returns the checkpoints (progress keys) that mirrors of the
+// opposite direction have left in the source. It removes each denied request from that list, because every repetition
+// would leave a line in the source's audit log.
 func (m *mirror) readOpposites(ctx context.Context) (found []opposite, _ error) {
 	unnamed := checkpointPrefix + m.prefix
 	revision := m.source.revision
