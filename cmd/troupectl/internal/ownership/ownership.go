@@ -21,7 +21,8 @@ func IsLock(key string, lease int64) bool {
 type Claim int
 
 // Free means that no client owns the key. Leased means that the key has a live lease. Lock means that the key belongs,
-// or once belonged, to a lock or an election.
+// or once belonged, to a lock or an election. A key that existed without a lease in the state to revert to is Free,
+// even if it has a lease now.
 const (
 	Free Claim = iota
 	Leased
