@@ -1,4 +1,5 @@
-// Package pager reads a range of keys in pages of a few megabytes, all at the same revision.
+// Package pager reads a range of keys in pages of up to a few megabytes. Unless Range.Unpinned is set, all pages are
+// read at the same revision.
 //
 // A caller may stop at any key. To resume, it creates a new Pager whose Range has the first Pager's Revision, and whose
 // Key is After(k), where k is the last key that the caller has handled.
