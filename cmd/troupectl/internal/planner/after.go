@@ -98,8 +98,8 @@ func (h Host) started(unit Unit) Host {
 }
 
 // settled returns the World as it will be once everything that apply waits for has happened: there is a quorum, and the
-// running members are ready. If the member list is empty, settled assumes that the cluster consists of the wanted
-// members that have data, are running, or cannot be reached.
+// running members are ready. If the member list is empty, settled assumes that the cluster consists of those members in
+// the cluster directory that have data, are running, or cannot be reached.
 func (w World) settled() World {
 	w.Hosts = slices.Clone(w.Hosts)
 	unlisted := !w.some(Host.listed)

@@ -8,8 +8,8 @@ import (
 // needsBootstrap reports whether the cluster must be bootstrapped, which requires that nothing shows that it has ever
 // run.
 //
-// A host that has this cluster's settings but no bootstrap mark counts as such evidence, even if it has no data. Its
-// data volume may merely not be mounted.
+// A host that has this cluster's settings but no bootstrap mark (the file that apply keeps on a host during a
+// bootstrap) counts as such evidence, even if it has no data. Its data volume may merely not be mounted.
 func (p *pass) needsBootstrap() bool {
 	ran := p.Directory.Record.Bootstrapped || p.some(func(h Host) bool {
 		files := p.ownership(h) == ours || p.ownership(h) == retired
@@ -68,7 +68,7 @@ func (p *pass) mayBootstrap() bool {
 }
 
 // endBootstrap returns the steps that finish a bootstrap. They turn authentication on, change initial-cluster-state
-// from new to existing, and remove the hosts' bootstrap marks.
+// from new to existing, and remove the files that mark the hosts as part of an unfinished bootstrap.
 //
 // With the state new, members that lose their data would bootstrap an empty cluster with the same IDs. That cluster
 // would have no authentication, so any client certificate could read and write everything.
@@ -84,12 +84,12 @@ func (p *pass) endBootstrap() []Step {
 		p.each(func(h Host) bool { return p.own(h) && h.MarksBootstrap && !h.Config.New }, Unmark.on))
 }
 
-// bootstrapped reports whether the bootstrap needs no further change to the cluster itself. That is so once
-// authentication is on.
+// bootstrapped reports whether the bootstrap needs no further change to the cluster itself. That is so once the cluster
+// has a quorum and authentication is on, or if the Record shows an earlier bootstrap.
 //
-// A cluster that an operator has bootstrapped by hand has no bootstrap marks on its hosts. It counts as bootstrapped
-// once it has a quorum, and apply leaves its authentication as it is. But that rule applies only if all hosts are
-// reachable, because an unreachable host may have a mark.
+// A cluster that an operator has bootstrapped by hand has no bootstrap marks, the files that apply keeps on the hosts
+// during its own bootstrap. It counts as bootstrapped once it has a quorum, and apply leaves its authentication as it
+// is. But that rule applies only if all hosts are reachable, because an unreachable host may have a mark.
 func (w World) bootstrapped() bool {
 	unmarked := !w.some(func(h Host) bool { return w.marked(h) || h.wanted() && !h.reachable() })
 	return w.Directory.Record.Bootstrapped || w.Cluster.Quorum && (w.Cluster.Users || unmarked)

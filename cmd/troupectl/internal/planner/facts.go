@@ -1,9 +1,10 @@
 // Package planner decides which steps bring a cluster's hosts to the state that the cluster directory describes. The
 // cluster directory is the folder that `troupectl init` creates. The package does no I/O.
 //
-// Next looks only at the current facts in a World, and never at which steps were done before. So a run that follows an
-// interrupted run needs no journal. `troupectl apply` reads the facts from the hosts. `troupectl init` and `troupectl
-// cert` assume the facts instead, in order to print the steps for an operator.
+// Next looks only at the current facts in a World, which include a few marker files on the hosts and the Record in the
+// cluster directory. So a run that follows an interrupted run needs no journal of steps. `troupectl apply` reads the
+// facts from the hosts. `troupectl init` and `troupectl cert` assume the facts instead, in order to print the steps for
+// an operator.
 package planner
 
 import (
@@ -68,8 +69,8 @@ type Flags struct {
 	// Package is the version of the package file in --package.
 	Package string
 	// Restore describes the restore that --restore asks for. Its File is the snapshot's digest, its Start is the revision
-	// that a plain restore would choose, and its Token is unused so far. Its EnableUsers means only that authentication is
-	// off in the snapshot.
+	// at which a plain restore would start the new cluster, and its Token is a new ID that no restore attempt has used
+	// yet. Its EnableUsers means only that authentication is off in the snapshot.
 	Restore Restore
 	// Revision is the revision of the snapshot in --restore.
 	Revision         int64
@@ -145,9 +146,9 @@ type MemberEntry struct {
 // Access is the result of connecting to a host over ssh and taking apply's lock there.
 type Access uint8
 
-// Unreachable means that the host could not be read over ssh. Busy means that another run holds the host's lock.
-// Duplicate means that this run has already reached the same machine at another address. Locked means that this run
-// holds the lock. Host.Machine is filled in only for a Locked host.
+// Unreachable means that the host could not be read over ssh. Busy means that another run of apply holds the host's
+// lock. Duplicate means that this run has already reached the same machine at another address. Locked means that this
+// run holds the lock. Host.Machine is filled in only for a Locked host.
 const (
 	Unreachable Access = iota
 	Busy

@@ -48,8 +48,9 @@ const (
 
 func (w World) on(g guard) bool { return w.off&g == 0 }
 
-// level is the class of steps that the facts allow. Each problem lowers the level only as far as necessary. For
-// example, an edited troupe.yaml on m1 must not keep apply from delivering a revocation to m2.
+// level limits which kinds of steps apply may take, from none (allowNothing) to all (allowAll). Each problem that the
+// planner finds lowers the level only as far as necessary. For example, an edited troupe.yaml on m1 must not keep apply
+// from delivering a revocation to m2.
 type level uint8
 
 const (
@@ -136,9 +137,9 @@ func (p *pass) survey() {
 	}
 }
 
-// checkLocks keeps two administrators from changing the cluster at the same time. If another run holds the lock on any
-// host, nothing is allowed. Each administrator may reach only some of the hosts, so a run must also hold the locks of a
-// majority to do more than deliver certificates.
+// checkLocks keeps two administrators from changing the cluster at the same time. A run of apply takes a lock on each
+// host that it reaches. If another run holds the lock on any host, no step is allowed. Each administrator may reach
+// only some of the hosts, so a run must also hold the locks of a majority to do more than deliver certificates.
 func (p *pass) checkLocks() {
 	for _, h := range p.Hosts {
 		switch {
@@ -178,8 +179,8 @@ func (p *pass) checkHost(h Host) {
 }
 
 // refuseForeign records the problem that h has the files of another cluster or member. The usual advice is to move
-// those files away. If the host has the wanted member's name and key and only its token differs, as after a restore by
-// hand, the advice is to correct the token instead.
+// those files away. If the host has the wanted member's name and key and only its initial-cluster-token differs, as
+// after a restore by hand, the advice is to correct the token instead.
 func (p *pass) refuseForeign(h Host) {
 	name := cmp.Or(h.Config.Settings["name"], "default")
 	token := cmp.Or(h.Config.Settings["initial-cluster-token"], "etcd-cluster")
@@ -236,9 +237,9 @@ func (p *pass) checkSettings(h Host) {
 	}
 }
 
-// checkForced forbids all starts while a stopped member has force-new-cluster in its settings. Starting that member
-// would remove all other members. Starting the other members could bring back the old cluster that the forced member
-// has replaced.
+// checkForced forbids all starts while a stopped member has force-new-cluster in its settings, except during a restore.
+// Starting that member would remove all other members. Starting the other members could bring back the old cluster that
+// the forced member has replaced.
 func (p *pass) checkForced(h Host) {
 	if h.stopped() && h.Config.Settings.word("force-new-cluster") == "true" && !p.restoring {
 		p.refuse(allowCertificates,
@@ -249,7 +250,7 @@ func (p *pass) checkForced(h Host) {
 
 // checkQuota refuses a quota that is not larger than the largest database, if the quota of h is being lowered or h is a
 // new member. The first member that started with such a quota would stop the writes of the whole cluster. It would
-// still be ready, so apply would not notice.
+// still be ready, so apply would not notice. A restore skips this check.
 func (p *pass) checkQuota(h Host) {
 	next := quota(h.Want.Settings)
 	lowered := h.Config.Settings != nil && next < quota(h.Config.Settings)
@@ -272,7 +273,8 @@ func quota(s Settings) int64 {
 	return cmp.Or(limit, quotaBytesDefault)
 }
 
-// checkFolder refuses changes if somebody has edited troupe.yaml in the member's folder of the cluster directory.
+// checkFolder refuses changes if somebody has edited troupe.yaml in the member's folder of the cluster directory,
+// unless --overwrite is set.
 //
 // A cluster directory from an earlier release has no record of what was written to the folder, so an edit cannot be
 // recognized there. In that case, only the file on the host is checked, and the folder's file is later replaced, with a
@@ -307,8 +309,8 @@ func (p *pass) refuseEdit(h Host, c Config, inFolder bool) {
 }
 
 // equipped reports whether everything is there for a first start of the member on h: its private keys, the files that
-// its settings need, a troupe package, and a host that passes its checks. It records a problem if a file or the package
-// is missing.
+// its settings need, a troupe package, and a host with the expected systemd unit and free ports (see Host.fit). It
+// records a problem if a file or the package is missing.
 func (p *pass) equipped(h Host) bool {
 	for _, key := range []string{PeerKey, ServerKey} {
 		if h.Want.Files[key].Digest == "" && (h.Files[key].Digest == "" || p.ownership(h) == retired) {
@@ -342,8 +344,8 @@ func (p *pass) othersKeepQuorum(h Host) bool {
 	return ready >= majority(p.count(Host.votes))
 }
 
-// othersReady reports whether all voters other than h are ready. If one is not, it records the problem that held, the
-// description of a step, has to wait for that voter.
+// othersReady reports whether all voters other than h are ready. If one is not, it records as a problem that a step has
+// to wait for that voter. held names the step in that message, such as "the restart of m1".
 func (p *pass) othersReady(h Host, held string) bool {
 	for _, o := range p.Hosts {
 		if o.votes() && !o.ready() && o.Address != h.Address {

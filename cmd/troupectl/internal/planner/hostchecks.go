@@ -15,8 +15,8 @@ import (
 //	Backup    a bootstrap, and the restarts that move the backup
 //	Etcd      the move from etcd, and the way back
 //
-// A failure on one host holds back the restarts of all members, because a rolling change that cannot finish would leave
-// the members with different settings or versions.
+// If a host that needs a restart fails Unit or Ports, the restarts of the other members are held back too, because a
+// rolling change that cannot finish would leave the members with different settings or versions.
 type Checks struct {
 	// Unit is set if the systemd service would run anything other than the package's program with troupe.yaml.
 	Unit string
@@ -38,8 +38,9 @@ type Checks struct {
 // fit reports whether a member can start on the host with the wanted settings.
 func (h Host) fit() bool { return h.Checks.Unit == "" && h.Checks.Ports == "" }
 
-// reportChecks records the failed checks of a host as problems. Only faulty settings lower the level. For the other
-// checks, each of Next's tasks decides for itself whether they hold back its steps.
+// reportChecks records the failed checks of a host as problems, except Checks.Etcd, which the move from or to etcd
+// reports. Only faulty settings restrict the whole run, to the steps of allowRepairs. For the other checks, each of
+// Next's tasks decides for itself whether they hold back its steps.
 func (p *pass) reportChecks(h Host) {
 	for _, fault := range []string{h.Checks.Unit, h.Checks.Ports, p.backupFault(h)} {
 		if fault != "" {
@@ -81,9 +82,10 @@ func (p *pass) testMovedBackup() []Step { return p.testingBackup(p.movesBackup) 
 
 // mayChange reports whether the hosts' checks allow giving the existing member on h another program or other settings.
 //
-// Normally a failed check on any host that needs a change forbids that. The exception is a member whose restart was
-// interrupted after it got the new settings. That member may finish its restart, if its own host passes the checks and
-// its backup-url does not change again.
+// The change is forbidden if any host that needs a change has a wrong systemd unit or a port in use. It is also
+// forbidden if backup-url is to change, and a check of the backup has failed. The exception to both is a member whose
+// restart was interrupted after it got the new settings. That member may finish its restart, if its own host passes the
+// checks and its backup-url does not change again.
 func (p *pass) mayChange(h Host) bool {
 	unfit := p.some(func(o Host) bool { return p.own(o) && o.Data && p.outdated(o) && !o.fit() })
 	badMove := p.some(p.movesBackup) && p.backupFails()

@@ -119,15 +119,17 @@ func (w World) withheld() (serials []string) {
 }
 
 // awaitsRevocation reports whether the new member h must wait before it joins, because the revocation of a predecessor
-// with the same name or address is still withheld. If h joined now, the planner could not tell the two apart.
+// with the same name or address has not been delivered, and cannot be yet (see withheld). If h joined now, the planner
+// could not tell the two apart.
 func (w World) awaitsRevocation(h Host) bool {
 	return slices.ContainsFunc(w.Undelivered(), func(r Revoked) bool {
 		return (r.Name == h.Want.Name || slices.Contains(r.Addresses, h.Address)) && slices.Contains(w.withheld(), r.Serial)
 	})
 }
 
-// stale returns the entries of files that are missing from the host or differ there. In a returned revocation list, the
-// withheld serial numbers are left out, unless the host already has them.
+// stale returns the entries of files that are missing from the host or differ there. withheld holds the serial numbers
+// whose revocation must not be delivered yet. A returned revocation list leaves those out, unless the host already has
+// them.
 func stale(h Host, files map[string]File, withheld []string) map[string]File {
 	lacking := map[string]File{}
 	for name, file := range files {
@@ -169,8 +171,9 @@ func (w World) replaceable(h Host, has, next File) bool {
 		!slices.ContainsFunc(slices.Concat(has.Serials, has.Hashes), func(s string) bool { return !w.Directory.Issued[s] })
 }
 
-// edited reports whether someone else has changed the troupe.yaml c. That is so if its settings differ from want, and
-// the record does not show that the cluster directory wrote them to place (a key of Record.Known).
+// edited reports whether someone else has changed the troupe.yaml c. That is so if the file cannot be parsed. It is
+// also so if its settings differ from want, and are not among those that apply has recorded for place in Record.Known.
+// place identifies a host or a member's local folder.
 func (w World) edited(c Config, want Settings, place string) bool {
 	return c.exists() && !maps.Equal(c.Settings, want) && w.on(guardEdits) &&
 		(c.Broken != "" || !slices.Contains(w.Directory.Record.Known[place], c.Settings.Digest()))

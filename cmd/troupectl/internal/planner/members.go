@@ -8,8 +8,8 @@ import (
 )
 
 // remove returns the next step that takes a revoked member out of the cluster. Revoked members that are down go first.
-// A revoked member that still serves stays until the new members have joined, unless a new member needs its name or its
-// host.
+// A revoked member that still serves stays until the new members have joined, unless it keeps a new member from
+// joining, for example because both have the same name or host (see due).
 func (p *pass) remove() []Step {
 	if !p.Cluster.Quorum {
 		return nil
@@ -56,8 +56,9 @@ func (p *pass) inTheWay(old, next Host) bool {
 // removal returns the next step in the removal of h. Normally h is stopped first, because a stopping member finishes
 // its clients' writes, whereas a removal makes those writes fail.
 //
-// If h is one of only two voters, the quorum needs h to vote for its own removal. In that case h is removed first and
-// stopped afterwards.
+// If h is one of only two voters, the quorum needs h to vote for its own removal. In that case a running h is removed
+// first and stopped afterwards. removal returns no step if h is the only voter, or if the removal must wait for another
+// voter to become ready.
 func (p *pass) removal(h Host) []Step {
 	stop := Step{Kind: Stop, Address: h.Address, Name: entryName(h)}
 	remove := Step{Kind: Remove, Address: h.Address, Name: entryName(h)}

@@ -9,7 +9,8 @@ import (
 
 // This file plans the move of a cluster from etcd to troupe, for a cluster directory made by `init --from-etcd`. A
 // member moves to troupe by a rename of its data, and back to etcd by the opposite rename. The location of the data
-// shows which program runs the member, so apply needs no other record of a move's progress.
+// shows which program runs the member, and a marker file on the host shows that the member's move is unfinished
+// (Machine.Moving).
 //
 // While any member still runs etcd, the planner only moves members, delivers files, starts members and removes members.
 
@@ -74,7 +75,8 @@ func (p *pass) checkEtcd(h Host) {
 }
 
 // checkWayBack checks whether the cluster can return to etcd, if the flags ask for that. etcd would restart with its
-// old settings files. If those no longer describe the cluster, or etcd could not run, checkWayBack forbids all steps.
+// old settings files. If those no longer describe the cluster, or etcd could not run, or a host is unreachable,
+// checkWayBack forbids all steps.
 func (p *pass) checkWayBack() {
 	if !p.Flags.ToEtcd || !p.on(guardWayBack) || !p.some(func(h Host) bool { return h.wanted() && !h.Etcd }) {
 		return
@@ -119,7 +121,8 @@ func (p *pass) move() []Step {
 		return p.moveBack()
 	}
 	// First finish the move of any member that an interrupted run has left stopped. Such a member is down, so it must
-	// depend only on the state of its own host, and not on the cluster-wide checks below.
+	// depend only on the state of its own host, and not on the cluster-wide checks below. With etcd 3.4, this applies only
+	// once some member has moved.
 	begun := func(h Host) bool { return h.unmoved() && h.Moving && (!h.Etcd || h.stopped()) && h.fit() }
 	if !p.Directory.Etcd.NeedsOutage() || p.some(Host.onTroupe) {
 		if steps := first(p.equippingMove(begun), p.finishing(begun)); len(steps) > 0 {
@@ -193,8 +196,9 @@ func (p *pass) mayMove() bool {
 	return may && (halting || p.count(ready) == len(p.Hosts) || !p.on(guardMoveQuorum))
 }
 
-// rolling returns a step of the given kind, which stops a member, for one of hosts. A member whose step was interrupted
-// goes first, and the leader goes last. It returns nil unless all other voters are ready.
+// rolling returns a Move or MoveBack step, which stops a member, for one of hosts. A member whose step was interrupted
+// goes first, then members that are not ready, and otherwise the leader goes last. It returns nil unless there is a
+// quorum and all other voters are ready.
 func (p *pass) rolling(kind Kind, hosts []Host) []Step {
 	if len(hosts) == 0 || !p.Cluster.Quorum {
 		return nil

@@ -30,7 +30,8 @@ type pass struct {
 }
 
 // row is one task in Next's ordered lists of tasks. steps returns the task's next steps, or none if there is nothing to
-// do or a guard forbids it. Next skips the row if the pass's level is below needs.
+// do or a safety rule forbids it. needs is the permission level that the task requires. Next skips the row if the
+// problems found have lowered pass.level below that.
 type row struct {
 	needs level
 	steps func(*pass) []Step
@@ -72,7 +73,8 @@ var (
 )
 
 // Next decides what to do next. It goes through the tasks for the cluster's situation (restore, move, bootstrap or
-// normal operation) in order, and returns the steps of the first task that has any.
+// normal operation) in order, and returns the steps of the first task that has any. It skips the tasks that the
+// problems found in w forbid.
 func Next(w World) Decision {
 	p := &pass{World: w, level: allowAll}
 	p.restoring = p.chooseRestoring()
@@ -149,9 +151,10 @@ func (p *pass) deliverToLeaving() (steps []Step) {
 	return steps
 }
 
-// delivery returns the step that copies the missing or changed files of wanted to h. If h has a file that does not come
-// from the cluster directory, only revocation lists are delivered, and that file is not replaced. Certificates and keys
-// only work together, so replacing some of them could break the member.
+// delivery returns the step that copies the missing or changed files of wanted to h. If h has a version of one of these
+// files that does not come from the cluster directory, only revocation lists are delivered, and that file is not
+// replaced. Certificates and keys only work together, so replacing some of them could break the member. Access keys
+// that the backup's bucket has rejected are not delivered.
 func (p *pass) delivery(h Host, wanted map[string]File, withheld []string) []Step {
 	files := stale(h, wanted, withheld)
 	if unknown := p.unknown(h, wanted); len(unknown) > 0 {
@@ -168,8 +171,12 @@ func (p *pass) delivery(h Host, wanted map[string]File, withheld []string) []Ste
 	return []Step{s}
 }
 
-// start returns the steps that start the stopped members that have data. Without a quorum, the member list is unknown,
-// so start may start a member that has been removed. That is harmless, because a removed member stops again by itself.
+// start returns the steps that start the stopped members that have data, and that enable the service of a ready member
+// if it is disabled. It skips a member that etcd runs, that is in the middle of a move from or to etcd, that the
+// restart task will start with new settings or a new package, or that mayStart rejects.
+//
+// Without a quorum, the member list is unknown, so start may start a member that has been removed. That is harmless,
+// because a removed member stops again by itself.
 func (p *pass) start() []Step {
 	return p.each(func(h Host) bool {
 		if h.Etcd || h.unmoved() {
@@ -186,7 +193,8 @@ func (p *pass) start() []Step {
 }
 
 // mayStart reports whether apply may start the member on h. It returns false in these cases:
-//   - The member has exited with status 78, which asks for an operator, and its last start was not made by apply.
+//   - The member has exited with status 78, which asks for an operator, and apply is not in the middle of bootstrapping
+//     it or changing its settings.
 //   - The systemd unit would run another program than the package's.
 //   - The member is stopped, and another cluster may have replaced the member's cluster (see mayBeReplaced).
 func (p *pass) mayStart(h Host) bool {

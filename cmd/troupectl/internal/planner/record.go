@@ -82,9 +82,10 @@ func (w World) movesBackup(h Host) bool {
 	return w.configured(h) && h.Config.Settings[backupURL] != h.Want.Settings[backupURL]
 }
 
-// rememberEqual adds to Known the digests of the files and settings on h that match the cluster directory. Once all of
-// them match, it also drops the host's older digests. If an old content appears on the host after that, someone else
-// has put it there, and apply must not treat it as its own.
+// rememberEqual adds to Known, the list of contents that apply may overwrite, the digests of the files and settings on
+// h that match the cluster directory. Once all of them match and no change of settings is unfinished, it also drops the
+// host's older digests. If an old content appears on the host after that, someone else has put it there, and apply must
+// not treat it as its own.
 func (r Record) rememberEqual(h Host) Record {
 	var equal []string
 	for name, file := range h.Want.Files {

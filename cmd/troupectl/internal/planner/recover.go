@@ -134,7 +134,9 @@ func (w World) FinishedRecovery() bool {
 
 // ResumesRecovery reports whether an interrupted recovery should be continued. That is so if the recovery has begun to
 // restore the file in Flags.Restore, and that file is still the best copy of the data. The file is no longer the best
-// copy if the old cluster may have run since the file was made.
+// copy if the old cluster may have run since the file was made, and no host has the restored data yet. A recovery whose
+// members were already allowed to start is continued only if the members are still the same, and none has lost its
+// data.
 func (w World) ResumesRecovery() bool {
 	restores := w.Directory.Record.Restores
 	if len(restores) == 0 {

@@ -13,9 +13,9 @@ func (p *pass) outdated(h Host) bool {
 	return p.needsPackage(h) || h.Replaced != "" || h.Changing || !maps.Equal(h.Config.Settings, h.Want.Settings)
 }
 
-// reconfigure returns the steps that give new settings or a new package to all members that have not come up, if the
-// cluster has no quorum. The old settings or program may be why these members fail. They are changed at the same time,
-// because none of them can become ready before the others have the change too.
+// reconfigure returns the steps that give new settings or a new package to the members that have not come up, if the
+// cluster has no quorum and mayChange and mayStart allow it. The old settings or program may be why these members fail.
+// They are changed at the same time, because none of them can become ready before the others have the change too.
 func (p *pass) reconfigure() []Step {
 	return p.each(func(h Host) bool {
 		differs := p.needsPackage(h) || !maps.Equal(h.Config.Settings, h.Want.Settings)
@@ -23,9 +23,9 @@ func (p *pass) reconfigure() []Step {
 	}, func(h Host) Step { return p.changing(Reconfigure, h) })
 }
 
-// restart returns the step that applies new settings or a new package to one member. Members that are not ready go
-// before ready ones, because they may be the only members that can be restarted safely. The leader goes last, so that
-// there is only one election.
+// restart returns the step that applies new settings or a new package to one member. A member whose restart was
+// interrupted goes first. Members that are not ready go before ready ones, because they may be the only members that
+// can be restarted safely. Otherwise the leader goes last, so that there is only one election.
 func (p *pass) restart() []Step {
 	outdated := p.where(func(h Host) bool {
 		return p.own(h) && h.Data && p.outdated(h) && (p.hasEntry(h) || !p.Cluster.Quorum && h.Changing) && p.mayChange(h)

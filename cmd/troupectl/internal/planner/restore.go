@@ -31,8 +31,9 @@ type Restore struct {
 // Phase is how far a restore has got, on one host or as a whole.
 type Phase string
 
-// The phases of a restore. A host becomes Released once all hosts are Restored, and its member may start only then. So
-// if even one host is Released, clients may already have written to the new cluster.
+// The phases of a restore. A host becomes Released once all hosts are Restored, which means that the snapshot's data is
+// in place, and its member may start only then. So if even one host is Released, clients may already have written to
+// the new cluster.
 const (
 	Begun    Phase = "begun"
 	Swapping Phase = "swapping"
@@ -69,8 +70,9 @@ func (w World) complete(r Restore) bool {
 		!w.some(func(h Host) bool { return h.wanted() && (!w.own(h) || !h.holds(r)) })
 }
 
-// seen returns the highest revision that any host has shown or any restore has started at. It ignores the restore
-// attempt with the given token, and the hosts that have that attempt's data.
+// seen returns the highest revision that a host's member has reported, or that a restore has started a cluster at. It
+// ignores the restore attempt with the given token, the hosts that have that attempt's data, and hosts with the files
+// of another cluster or member.
 func (w World) seen(token string) (revision int64) {
 	for _, h := range w.Hosts {
 		if h.Restore.Token != token && w.ownership(h) != foreign {
@@ -125,8 +127,8 @@ func (p *pass) enableRestoredUsers() []Step {
 }
 
 // resumable returns an interrupted restore attempt that can be continued. The attempt must have the same file, users
-// and members, and must not have been released. Its start revision must also still be well above every revision seen,
-// because the old cluster may have kept running since the attempt began.
+// and members, and must not yet have allowed any member to start (see Released). Its start revision must also still be
+// well above every revision seen, because the old cluster may have kept running since the attempt began.
 func (p *pass) resumable() (Restore, bool) {
 	for _, r := range p.restores() {
 		ahead := r.Start > p.seen(r.Token)+replay.BumpStep/4 || !p.on(guardBump)
