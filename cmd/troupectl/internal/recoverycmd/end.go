@@ -20,8 +20,9 @@ import (
 // has not named a backup.
 type EndReader func(context.Context, proto.ClusterID) (*copies.Backup, error)
 
-// AddRankingFlags adds the flags that locate a continuous backup to a command that ranks copies of a cluster's data.
-// The command uses the returned EndReader to rank the backup together with the data directories.
+// AddRankingFlags adds the flags that locate a continuous backup to a command that ranks the members' data directories
+// by how much each would lose if the cluster continued from it. The command uses the returned EndReader to rank the
+// backup together with the data directories.
 func AddRankingFlags(e *cli.Env, cmd *cobra.Command) EndReader {
 	var src source
 	src.addFlags(cmd)

@@ -98,8 +98,8 @@ func (ex *fileExporter) printPages(ctx context.Context, pages *pager.Pager) erro
 	return nil
 }
 
-// printPair prints one key, or counts it as left out. No flag includes the keys of locks: the file stores no leases, so
-// nothing would ever release an imported lock.
+// printPair prints one key, or counts it as left out. The keys of locks are left out whatever the flags are. The file
+// stores no leases, so nothing would ever release an imported lock.
 func (ex *fileExporter) printPair(w io.Writer, pair *mvccpb.KeyValue) {
 	switch key := string(pair.Key); {
 	case ownership.IsLock(key, pair.Lease):

@@ -248,8 +248,9 @@ func (im *fileImporter) printPlan(ctx context.Context, w io.Writer) {
 	printCount(w, "Keys with a warning above", warned)
 }
 
-// hides reports whether the diff of key must be hidden because the key is a secret. It also checks the key's name under
-// the file's own prefix, because --prefix may move a secret out of its "secrets" folder.
+// hides reports whether the diff of key must be hidden because the key is a secret and --show-secrets is not set. A
+// secret is a key below a folder named "secrets". hides also checks the key's name under the file's own prefix, because
+// --prefix may move a secret out of its "secrets" folder.
 func (im *fileImporter) hides(key string) bool {
 	return !im.showSecrets && (values.IsSecret(key) || values.IsSecret(im.filePrefix+key[len(im.prefix):]))
 }
@@ -293,8 +294,8 @@ func (im *fileImporter) report(keys []importKey) fileImportReport {
 	return fileImportReport{importReport: r, Unchanged: im.unchanged, Remaining: len(keys) - len(r.Keys)}
 }
 
-// conclude prints the result of the writes, and returns an error if the import is incomplete. The plan has already
-// listed the keys, so conclude lists them again only for an incomplete import.
+// conclude prints the result of the writes, and returns an error if the import is incomplete. The diff that was printed
+// before the writes has already listed the keys, so conclude lists them again only for an incomplete import.
 func (im *fileImporter) conclude(failure error) error {
 	report := im.report(im.input.keys)
 	report.Undo = im.undoCommand()

@@ -51,8 +51,9 @@ type leaseSuccessors struct {
 	byOriginal map[int64]clientv3.LeaseID
 }
 
-// get returns the lease that replaces the lease original. It grants a new lease if there is no replacement yet, or if
-// the replacement is ended, the lease that the caller has found to have ended too.
+// get returns the lease that replaces the lease original. It grants a new lease if there is no replacement yet. A
+// caller that finds that a replacement has expired too passes its ID as ended. If that ID is still the recorded
+// replacement, get also grants a new lease.
 func (s *leaseSuccessors) get(ctx context.Context, client clientv3.Lease, original, ttl int64, ended clientv3.LeaseID,
 ) (clientv3.LeaseID, error) {
 	s.mu.Lock()

@@ -75,8 +75,9 @@ func (s *session) report(ctx context.Context, scanMax int) (r backupReport, err 
 	return r, nil
 }
 
-// encryption reports whether a chain is encrypted: "no", "partly", "unchecked" or "yes". It returns "yes" only if no
-// object of the chain is known to hold plaintext, and no segment was left unchecked.
+// encryption reports whether a chain, one unbroken series of base backups and log segments, is encrypted: "no",
+// "partly", "unchecked" or "yes". It returns "yes" only if no object of the chain is known to hold plaintext, and no
+// segment was left unchecked.
 func (s *session) encryption(ctx context.Context, c *continuous.Chain) (string, error) {
 	var encrypted, plain bool
 	for _, run := range c.Runs {

@@ -132,8 +132,8 @@ func (o *logFlags) run(cmd *cobra.Command, e *cli.Env, prefix string) error {
 	})
 }
 
-// records returns the records to print for a change. Unless all is set, it returns at most --keys-per-revision of them,
-// and more counts the remaining matching keys, indexed by event kind (put or delete).
+// records returns the records to print for a change. Unless all is set or the flag is 0, it returns at most
+// --keys-per-revision of them, and more counts the remaining matching keys, indexed by event kind (put or delete).
 func (o *logFlags) records(c replay.Change, prefix []byte, all bool) (records []logRecord, more [2]int, err error) {
 	if o.by != "" && c.Author() != o.by {
 		return nil, more, nil

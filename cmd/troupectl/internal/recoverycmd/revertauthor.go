@@ -25,8 +25,8 @@ import (
 )
 
 // This file implements revert --by, which reverts a key only if the continuous backup proves that the named user made
-// every change to that key since the target. The database does not record who made a change, so the backup is the only
-// source of authors.
+// every change to that key since the target, the revision to go back to. The database does not record who made a
+// change, so the backup is the only source of authors.
 //
 // The backup may lack some revisions: those before its first base backup, in a gap, or after its last segment. For
 // those revisions, the cluster's history shows which keys have changed, and the revert leaves these keys alone.
@@ -63,9 +63,12 @@ type authorship struct {
 	keep     *keptRevisions
 	keys     comparison
 	last     map[*revertKey]backedUpChange
-	// builtOn plays the role of revertKey.builtOn for keys that were created and deleted after the target, and so are not
-	// in keys. A queue can produce millions of such keys, so the map holds only their hashes. A hash collision is safe: at
-	// worst, the revert leaves alone a transaction that it could have undone.
+	// builtOn is the set of keys that a user other than the --by user has changed, and that exist neither now nor at the
+	// revision to go back to. Such keys are not in keys, so revertKey.builtOn cannot mark them. A transaction that wrote
+	// one of them is not undone.
+	//
+	// A queue can produce millions of such keys, so the map holds only their hashes. A hash collision is safe: at worst,
+	// the revert leaves alone a transaction that it could have undone.
 	builtOn map[uint64]struct{}
 	// authors is the set of users who have changed any key since the target.
 	authors map[string]bool
@@ -83,8 +86,9 @@ func (a *authorship) add(c replay.Change) error {
 	a.seen = revision
 	a.authors[c.Author()] = true
 	byOthers := c.Author() != a.user
-	// A change at a kept revision does not count as another user building on the key. When an interrupted revert is
-	// continued, its own earlier writes are kept revisions, and they must not block the remaining keys.
+	// Another user's change of a key prevents undoing the transactions that wrote the key, unless --keep-after or
+	// --keep-revisions covers that change. When an interrupted revert is continued, those flags cover its own earlier
+	// writes, which must not block the remaining keys.
 	buildsOn := byOthers && !a.keep.contains(revision)
 	ties := !byOthers && c.Request.GetTxn() != nil && len(c.Events) > 1
 	var changed []*revertKey
@@ -122,8 +126,9 @@ func (a *authorship) add(c replay.Change) error {
 	return nil
 }
 
-// addTransient adds a key that exists neither at the target nor now. The revert never writes such a key. But the key
-// can join two transactions into one group, or keep a transaction from being undone.
+// addTransient adds a key that exists neither at the revision to go back to nor now. The revert never writes such a
+// key. But the key can link two transactions that must then be undone together, or keep a transaction from being
+// undone.
 func (a *authorship) addTransient(key []byte) *revertKey {
 	k := &revertKey{key: string(key), sameValue: true}
 	_, k.builtOn = a.builtOn[maphash.Bytes(keySeed, key)]
@@ -177,9 +182,10 @@ func (r *reverter) markAuthors(ctx context.Context, cluster proto.ClusterID, pla
 	return r.checkUser(ctx, a.authors)
 }
 
-// checkUser detects a misspelled --by, which would only produce an empty plan. It returns an error if the user neither
-// is among authors nor exists in the cluster. A user who has made changes and was deleted later is still among authors,
-// and so is accepted.
+// checkUser detects a misspelled --by, which would only produce an empty plan. authors holds the users who have made
+// changes since the revision to go back to, including users who were deleted later. If the user is not among them,
+// checkUser returns an error if the cluster reports that the user does not exist. Otherwise it only warns, also if it
+// may not look up the user.
 func (r *reverter) checkUser(ctx context.Context, authors map[string]bool) error {
 	if authors[r.by] {
 		return nil
@@ -210,9 +216,9 @@ func (r *reverter) readAuthors(ctx context.Context, cluster proto.ClusterID, pla
 	return r.temp.use(ctx, func(database string) error { return s.Changes(ctx, s.chains, first, last, database, visit) })
 }
 
-// awaitBackup opens the chains that this cluster has written to the backup, and returns their last revision. The
-// members upload only every few seconds, so awaitBackup waits until the backup has reached revision, for at most
-// --command-timeout.
+// awaitBackup opens the chains (series of base backups and log segments) that this cluster has written to the
+// continuous backup, and returns their last revision. The members upload only every few seconds, so awaitBackup waits
+// until the backup has reached revision, for at most --command-timeout.
 func (r *reverter) awaitBackup(ctx context.Context, cluster proto.ClusterID, revision int64) (*session, int64, error) {
 	deadline := time.Now().Add(r.env.CommandTimeout())
 	for {

@@ -19,9 +19,10 @@ var unrepeatedFlags = []string{
 	"dry-run", "ignore-quota", "include-leased", "include-locks", "by",
 }
 
-// continueCommand returns the command line that finishes an interrupted revert. It differs from the user's own command
-// in two ways. It keeps what clients have written since the plan was made. And it names the target by revision, because
-// a relative time would mean a later point when the command is run again.
+// continueCommand returns the command line that finishes an interrupted revert. Unlike the user's own command, it keeps
+// what clients have written since the plan was made. It names the point to go back to by its revision, because a
+// relative time would mean a later point when the command is run again. It also leaves out secrets and flags such as
+// --yes (see unrepeatedFlags).
 func (r *reverter) continueCommand(plan *revertPlan) string {
 	keep := keptRevisions{cmp.Or(r.keep.after, plan.from), r.keep.spans}
 	if r.by == "" {
@@ -41,7 +42,7 @@ func (r *reverter) undoCommand(plan *revertPlan, writes revertWrites) string {
 }
 
 // command returns a revert command line for the same keys and the same cluster, with the given target and options. It
-// contains no password, because cli.Env has already removed any password from --user.
+// contains no password, because it leaves out --password, and cli.Env has already removed any password from --user.
 func (r *reverter) command(to origin, keep keptRevisions, o leaseOptions, flags ...string) string {
 	r.cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if r.env.Connects(f) || f.Changed && !slices.Contains(unrepeatedFlags, f.Name) {

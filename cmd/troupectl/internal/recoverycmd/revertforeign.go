@@ -15,7 +15,8 @@ import (
 )
 
 // allowForeign handles a backup that belongs to another cluster, as described by problem. It returns an error unless
-// the user has chosen the chain with --chain, in which case it only prints a warning.
+// the user has chosen that cluster's chain (its series of base backups and log segments) with --chain, in which case it
+// only prints a warning.
 func (r *reverter) allowForeign(problem, chain string) error {
 	if r.backup.chain == "" {
 		return fmt.Errorf("%s\n  check --url and its variable; only if those keys are to replace this cluster's, "+
@@ -44,9 +45,11 @@ func (d *keysDigest) add(kv *mvccpb.KeyValue) {
 	*d += keysDigest(crc32.Update(sum, crc32.IEEETable, kv.Value))
 }
 
-// checkTimeline checks that the keys read from the backup belong to this cluster's timeline, by comparing them with the
-// cluster's own keys at the same revision. Comparing cluster IDs is not enough, because clusters that were bootstrapped
-// with the same flags have the same ID.
+// checkTimeline checks that the keys read from the backup are an earlier state of this very cluster. It compares them
+// with the cluster's own keys at the same revision. If that revision is compacted, it compares only the keys that have
+// not changed since. With --chain, a mismatch is only a warning.
+//
+// Comparing cluster IDs is not enough, because clusters that were bootstrapped with the same flags have the same ID.
 func (r *reverter) checkTimeline(ctx context.Context, plan *revertPlan, keys comparison) error {
 	to := plan.to
 	if to.chain == "" || to.foreign {

@@ -9,7 +9,7 @@ import (
 // a to account b, and the user bank has since added 5 to b. revert --by shop leaves b alone, because another user has
 // changed it. If a were reverted alone, the 10 would exist twice. So a is left alone too.
 //
-// A key returns to its state at the target in a single write, which undoes all transactions that have changed the key.
+// A key returns to its old state in a single write, which undoes all transactions that have changed the key since.
 // Transactions that share a key must therefore be undone together or not at all. Their keys form a keyGroup.
 
 // keyGroup is a set of selected keys that must be reverted together, because transactions of the --by user connect
@@ -21,8 +21,9 @@ type keyGroup struct {
 	outside string
 }
 
-// tie merges the selected keys of one transaction, and the groups that they already belong to, into one group. keys
-// must not be empty. outside is an unselected key of the transaction, or "".
+// tie puts keys, which one transaction has written, into one keyGroup, so that they are reverted together or not at
+// all. It merges the groups that they already belong to. keys must not be empty. outside is a key that the transaction
+// has also written but that the user has not selected for the revert, or "".
 func tie(keys []*revertKey, outside string) {
 	whole := &keyGroup{outside: outside}
 	for _, k := range keys {
@@ -45,8 +46,8 @@ func tie(keys []*revertKey, outside string) {
 	}
 }
 
-// holdsBack reports whether the key prevents the rest of its group from being reverted. That is so if the plan leaves
-// the key alone although it differs from the target.
+// holdsBack reports whether the key prevents the rest of its group, the keys that transactions link to it, from being
+// reverted. That is so if the plan leaves the key alone although it differs from the target, the state to go back to.
 //
 // A key that equals the target also blocks its group if another user may have brought it back to that state. For
 // example, the user shop has moved a job from the key todo to the key running, and a worker has finished the job and
@@ -94,10 +95,10 @@ func byGroup(keys []*revertKey) []*revertKey {
 	return keys
 }
 
-// cutBetweenGroups adjusts at, the index at which keys is split into two transactions, so that no group is split. It
-// moves the cut back to the start of the group of keys[at]. If that group starts at index 0, it instead moves the cut
-// forward to the group's end, provided that is at most limit. So a group is split only if it fills the whole
-// transaction.
+// cutBetweenGroups adjusts at, the index at which keys is split into two transactions, so that each keyGroup (keys that
+// must be reverted together) stays whole if possible. It moves the cut back to the start of the group of keys[at]. If
+// that group starts at index 0, it instead moves the cut forward to the group's end, provided that is at most limit. So
+// a group is split only if it fills the whole transaction.
 func cutBetweenGroups(keys []*revertKey, at, limit int) int {
 	if at == len(keys) || keys[at].group == nil {
 		return at
@@ -115,7 +116,7 @@ func cutBetweenGroups(keys []*revertKey, at, limit int) int {
 }
 
 // dropBrokenGroups handles keys in batch that turned out not to be revertible. It cancels the pending writes of the
-// other keys in the batch that belong to the same groups.
+// other keys in the batch that belong to the same keyGroup, so that no transaction is undone in part.
 func dropBrokenGroups(batch []*revertKey) {
 	broken := map[*keyGroup]bool{}
 	for _, k := range batch {
@@ -130,8 +131,9 @@ func dropBrokenGroups(batch []*revertKey) {
 
 func (k *revertKey) stays() bool { return k.outcome != "" && !k.outcome.writes() }
 
-// halfUndone returns a key that was not reverted although other keys of its group were, or nil if there is none. This
-// can happen only to a group that needed several transactions.
+// halfUndone returns a key that was not reverted although other keys of its keyGroup (keys that must be reverted
+// together) were, or nil if there is none. This can happen only to a group that the revert had to write in several
+// transactions.
 func (p *revertPlan) halfUndone() *revertKey {
 	written := map[*keyGroup]bool{}
 	for _, k := range p.keys {

@@ -38,8 +38,9 @@ type keptRevisions struct {
 	spans []revisionSpan
 }
 
-// keepAllBut returns keptRevisions that contain every revision after own[0], except those in own, which must be sorted.
-// If own holds the revisions that a revert has written, the result covers the writes of all other clients.
+// keepAllBut returns the revisions whose writes an undo must leave alone: every revision after own[0], except those in
+// own, which must be sorted. If own holds the revisions that a revert has written, the result covers the writes of all
+// other clients.
 func keepAllBut(own []int64) keptRevisions {
 	kept := keptRevisions{after: own[0]}
 	for _, revision := range own[1:] {
@@ -100,7 +101,8 @@ func (k *keptRevisions) flags() (flags []string) {
 	return flags
 }
 
-// markKept sets changedLater on the keys whose last change was at a kept revision.
+// markKept sets changedLater on the keys whose last change was at a revision that --keep-after or --keep-revisions
+// protects from the revert.
 //
 // A deleted key has no modification revision, so markKept reads the revisions of the deletions from the cluster's
 // history. If that history is compacted, the backup can still show whether the key existed at the revision of

@@ -32,8 +32,9 @@ type revertKey struct {
 
 	// changedLater is true if the key was last written or deleted at one of the keptRevisions.
 	changedLater bool
-	// byOthers and unarchived are set only with --by. byOthers is true if another user has changed the key since the
-	// target. unarchived is true if the backup may lack a change of the key, so that its author is unknown.
+	// byOthers and unarchived are set only with --by. byOthers is true if a user other than the --by user has changed the
+	// key since the revision to go back to. unarchived is true if the backup may lack a change of the key, so that its
+	// author is unknown.
 	byOthers, unarchived bool
 	// builtOn is true if a user other than the --by user has changed the key at a revision that is not among the
 	// keptRevisions.

@@ -27,8 +27,9 @@ type origin struct {
 }
 
 // readPast calls visit for the selected keys as they were at the target t. It reads them from the cluster's history if
-// possible, and otherwise from the backup. If a compaction removes the revision in the middle of the read, readPast
-// starts again from the backup, so the first keys are visited twice.
+// t is a revision that is not compacted. For a compacted revision or a time, it reads the continuous backup. If a
+// compaction removes the revision in the middle of the read, readPast starts again from the backup, so the first keys
+// are visited twice.
 func (r *reverter) readPast(ctx context.Context, cluster proto.ClusterID, t replay.Target, visit func(*mvccpb.KeyValue),
 ) (origin, error) {
 	if t.Revision == 0 {
@@ -71,9 +72,9 @@ func (r *reverter) get(ctx context.Context, key []byte, o ...clientv3.OpOption) 
 	return r.client.Get(ctx, string(key), o...)
 }
 
-// readBackup calls visit for the selected keys as the backup has them at the target t. It rejects a chain of another
-// cluster unless --chain names that chain. Otherwise a stale TROUPECTL_BACKUP_URL could make the revert replace all
-// keys with those of the other cluster.
+// readBackup calls visit for the selected keys as the backup has them at the target t. It rejects a chain (a series of
+// base backups and log segments) of another cluster unless --chain names that chain. Otherwise a stale
+// TROUPECTL_BACKUP_URL could make the revert replace all keys with those of the other cluster.
 func (r *reverter) readBackup(ctx context.Context, cluster proto.ClusterID, t replay.Target,
 	visit func(*mvccpb.KeyValue),
 ) (origin, error) {

@@ -21,8 +21,8 @@ type revertReport struct {
 	Unarchived int `json:"unarchived,omitempty"`
 	// Tied counts the keys that --by has left alone to avoid undoing only a part of a transaction.
 	Tied int `json:"tied,omitempty"`
-	// Remaining counts the keys that are not known to be reverted: they were too large, their write got no response, or
-	// the revert stopped before them. Of these, Keys lists only the ones that were too large.
+	// Remaining counts the keys that are not known to be reverted: they were too large, their write was rejected or got no
+	// response, or the revert stopped before them. Of these, Keys lists only the ones that were too large.
 	Remaining    int   `json:"remaining"`
 	Transactions int   `json:"transactions"`
 	FromRevision int64 `json:"from_revision"`

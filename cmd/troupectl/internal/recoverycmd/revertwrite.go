@@ -83,9 +83,11 @@ func (r *reverter) write(ctx context.Context, plan *revertPlan) (revertWrites, e
 // writeBatch tries to write a batch in one transaction, and handles these failures:
 //
 //   - If keys have changed since the plan, it retries without those keys.
-//   - If the transaction is too large, it splits the batch and writes each half separately.
+//   - If the transaction is too large, it splits the batch and writes each half separately. A single key that is too
+//     large is left unchanged.
 //   - If a key's lease has ended, it calls handleEndedLeases and retries the keys that are still pending.
 //
+// If a key is dropped, the keys of the batch that must be reverted together with it (see keyGroup) are dropped too.
 // writeBatch never retries a transaction that got no response.
 func (w *revertWriter) writeBatch(ctx context.Context, batch []*revertKey) error {
 	leaseRetries := len(batch) + 1 // each key's lease may end at a different time, and so may a replacement lease

@@ -16,8 +16,8 @@ var endingSignals = []string{
 	"SIGSTKFLT", "SIGEMT",
 }
 
-// removeOnSignal makes sure that a signal does not leave a decrypted database behind in dir: the process removes dir
-// before it exits. Call stop once dir has been removed, or has become the command's result.
+// removeOnSignal makes sure that a catchable signal does not leave a decrypted database behind in dir: the process
+// removes dir before it exits. Call stop once dir has been removed, or has become the command's result.
 //
 // Some signals do not end the process here:
 //   - The first SIGINT or SIGTERM only cancels the command, which then cleans up by itself.

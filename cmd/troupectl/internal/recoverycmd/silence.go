@@ -10,8 +10,9 @@ import (
 )
 
 // checkOwnerIsSilent returns an error if any cluster that has written to the backup, other than the new owner next, may
-// still be running. A transfer ends that cluster's backup and may stop its members. So without this check, a transfer
-// command pasted from the log of a restore drill could stop production.
+// still be running. `troupectl backup transfer` gives the backup to next, which ends the other cluster's backup and may
+// stop its members. So without this check, a transfer command pasted from the log of a restore drill could stop
+// production.
 func checkOwnerIsSilent(ctx context.Context, a continuous.Backup, next string) error {
 	names, err := a.ChainNames(ctx)
 	if err != nil {
@@ -46,9 +47,10 @@ func checkOwnerIsSilent(ctx context.Context, a continuous.Backup, next string) e
 	return nil
 }
 
-// whyAlive returns the reason why the cluster that wrote chains may still be running, or "" if it has written nothing
-// for long enough. former is true for a cluster that has already lost ownership of the backup. Such a cluster counts as
-// running only if it has written recently, and not merely because information is missing.
+// whyAlive returns the reason why a cluster may still be running, or "" if it has written nothing to the backup for
+// long enough. chains are that cluster's series of base backups and log segments. former is true for a cluster that has
+// already lost ownership of the backup. Such a cluster counts as running only if it has written recently, and not
+// merely because information is missing.
 func whyAlive(ctx context.Context, a continuous.Backup, chains []*continuous.Chain, former bool) (string, error) {
 	const unknown = ", so it is not known whether it still runs"
 	last := continuous.LastWritten(chains)

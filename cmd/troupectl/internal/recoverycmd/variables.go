@@ -8,9 +8,9 @@ import (
 
 // These environment variables can replace the flags that locate a backup.
 //
-// Members read the two shared variables (TROUPE_*) as well. If admin.env set those, a member started from the
-// administrator's shell would claim the cluster's backup and write to it. So admin.env sets the TROUPECTL_* variables,
-// which only troupectl reads.
+// Members read the two shared variables (TROUPE_*) as well. Administrators load troupectl's settings into their shell
+// from the file admin.env. If that file set the shared variables, a member started from the administrator's shell would
+// claim the cluster's backup and write to it. So admin.env sets the TROUPECTL_* variables, which only troupectl reads.
 const (
 	urlVariable         = "TROUPECTL_BACKUP_URL"
 	credentialsVariable = "TROUPECTL_BACKUP_CREDENTIALS_FILE"

@@ -106,9 +106,10 @@ func (s *session) verify(ctx context.Context, database string) (r verifyReport, 
 	return r, failures, nil
 }
 
-// chainFailure returns the error for a chain in which verification has found faults. If the chain belongs to an earlier
-// timeline, the error advises deleting it. Members never prune earlier timelines, so these faults remain until the user
-// does that.
+// chainFailure returns the error for a chain (a series of base backups and log segments) in which verification has
+// found faults. The chain may belong to an earlier timeline, such as the cluster before a restore. In that case the
+// error advises deleting the chain, provided that the newest timeline is unambiguous and can be restored. Members never
+// prune earlier timelines, so these faults remain until the user does that.
 func (s *session) chainFailure(c *continuous.Chain, v *replay.Verification) error {
 	problem := fmt.Sprintf("has faults (%d); the first", len(v.Faults))
 	if v.LacksKey() {
