@@ -17,10 +17,11 @@ import (
 // lowSurrogateMin is the lowest code of the second half of a UTF-16 surrogate pair.
 const lowSurrogateMin = 0xdc00
 
-// escapedLines is like lines, but searches the unescaped text of strings that a value stores in escaped or encoded
-// form. These are the strings in escaped, and the strings of a JSON value. A user who searches for host="db-1" should
-// find it even if the value has it as host=\"db-1\", or in base64. Each match gets the number of the line on which its
-// string begins.
+// escapedLines returns up to limit matching lines, and counts the rest in more. It searches the unescaped text of
+// strings that a value stores in escaped or encoded form. These are the strings in escaped, which come from decoding a
+// Kubernetes object, and the strings of a JSON value. A user who searches for host="db-1" should find it even if the
+// value has it as host=\"db-1\", or in base64. Each match gets the number of the line on which its string begins. A
+// pattern with ^ or $ finds nothing here.
 func (p *Pattern) escapedLines(value []byte, escaped []kube.Escaped, limit int) (lines []Line, more int64) {
 	if p.anchored { // ^ and $ refer to the displayed lines, not to the lines inside a string
 		return nil, 0

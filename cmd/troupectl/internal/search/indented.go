@@ -6,9 +6,10 @@ import (
 	"troupe/cmd/troupectl/internal/values"
 )
 
-// indentedLines is like lines, but searches a JSON value in the indented form that the console displays. A user who
-// copies "pool": 20 from the console should find it even if the stored value has no space after the colon. Each match
-// gets its line number in the indented form.
+// indentedLines returns up to limit matching lines, and counts the rest in more. It searches a JSON value in the
+// indented form that the web console displays. A user who copies "pool": 20 from the console should find it even if the
+// stored value has no space after the colon. Each match gets its line number in the indented form. The search is
+// skipped unless the pattern starts with a space, or has a space after a colon.
 func (p *Pattern) indentedLines(value []byte, limit int) (lines []Line, more int64) {
 	if !p.spaced {
 		return nil, 0

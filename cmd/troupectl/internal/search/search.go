@@ -111,8 +111,9 @@ func (s *Search) Rest() string {
 
 // Page returns up to limit further matches. If it fails, it still returns the matches found so far.
 //
-// Page stops once the time budget is used up. After each read from the cluster, it may search the keys just read for
-// another tenth of the budget. Otherwise, if a read took the whole budget, each call would search only one key.
+// Page also stops after pageLinesMax matching lines, or once the time budget is used up and it has searched at least
+// one key. After each read from the cluster, it may search the keys just read for another tenth of the budget.
+// Otherwise, if a read took the whole budget, each call would search only one key.
 func (s *Search) Page(ctx context.Context, limit int, budget time.Duration) (matches []Match, _ error) {
 	deadline := time.Now().Add(budget)
 	var grace time.Time
@@ -171,8 +172,8 @@ func (s *Search) read(ctx context.Context) error {
 	return nil
 }
 
-// narrow limits the search to the ranges that the user may read. If the user may read nothing, the range stays
-// unchanged, so the next read fails with a permission error.
+// narrow limits the search to the ranges that the user may read. If the user may read nothing of the range, or the
+// roles cannot be read, the range stays unchanged, so the next read fails with a permission error.
 func (s *Search) narrow(ctx context.Context) {
 	readable, err := s.readable(ctx)
 	if parts := intersect(s.unread[0], readable); err == nil && len(parts) > 0 {
