@@ -10,9 +10,10 @@ import (
 	"troupe/cmd/troupectl/internal/planner"
 )
 
-// init and cert never contact a host. To print their steps, they give the planner assumed facts: a healthy cluster that
-// lacks only the change which the command has just made. In these facts, each member's name serves as its host's
-// address, because the members of a local cluster all have the same address.
+// init and cert contact no host, except for init --from-etcd. To print the steps that an administrator must take, they
+// give assumed facts to package planner, which also plans the steps of apply: a healthy cluster that lacks only the
+// change which the command has just made. In these facts, each member's name serves as its host's address, because the
+// members of a cluster from init --local all have the same address.
 
 // current returns the assumed facts of a healthy cluster that fully matches the cluster directory d.
 func current(d *clusterdir.Dir) planner.World {
@@ -86,11 +87,11 @@ func beforeRenewal(d *clusterdir.Dir, renewed []clusterdir.Certificate) planner.
 	return w
 }
 
-// beforeRevocation returns the assumed facts of a cluster that has not yet received a revocation. members names the
-// revoked members, and is empty if only clients were revoked.
+// beforeRevocation returns made-up input for the planner: a healthy cluster that has not yet received a certificate
+// revocation. members names the revoked members, and is empty if only clients were revoked.
 //
-// The hosts lack only one revocation list in these facts. That yields a single delivery step, in which the
-// administrator copies all lists at once, after the revoked members have been removed.
+// The hosts lack only one revocation list in this input. That yields a single delivery step, in which the administrator
+// copies all lists at once, after the revoked members have been removed.
 func beforeRevocation(d *clusterdir.Dir, members []string) planner.World {
 	w := current(d)
 	for i := range w.Hosts {

@@ -11,7 +11,7 @@ import (
 const dropInDir = "/etc/systemd/system/troupe.service.d"
 
 // shareBackup returns the step that gives the systemd service write access to the backup's directory. It returns nil if
-// the backup is not in a directory, or the cluster is local.
+// the backup is not in a directory, or if the members all run on this machine (init --local).
 func shareBackup(d *clusterdir.Dir, members []clusterdir.Member) []step {
 	dir, isDir := objectstore.LocalDir(d.BackupURL())
 	if !isDir || d.Local {
