@@ -61,8 +61,9 @@ func (o *RestoreFlags) Complete(warnings io.Writer) error {
 func (o *RestoreFlags) chooseBump() error {
 	chosen := o.flags.Changed("bump-revision")
 	switch {
-	// --mark-compacted alone normally relies on the default bump. With --skip-hash-check, the file may be a member's
-	// database, which may get no default bump, so there would be no bumped revision to mark as compacted.
+	// --mark-compacted alone normally relies on the default bump, which raises the revision by at least a billion. With
+	// --skip-hash-check, the file may be a member's database, which may get no default bump, so there would be no bumped
+	// revision to mark as compacted.
 	case o.markCompacted != (o.BumpRevision > 0) && (chosen || o.SkipHashCheck):
 		return errors.New("--mark-compacted and a positive --bump-revision must be used together")
 	case !chosen && !o.markCompacted && o.flags.Changed("mark-compacted"):
