@@ -13,7 +13,10 @@
 //	run LIMIT ARGUMENT...   run the script with that input, for at most LIMIT seconds unless LIMIT is 0
 //	ping                    do nothing, but keep the session alive
 //
-// So a command starts only when all its input has arrived. The host responds with lines that begin with "troupe-apply".
+// In hello, SILENCE is the inactivity timeout in seconds, LOCK is the path of the lock, and WHO describes the lock's
+// holder.
+//
+// A command starts only when all its input has arrived. The host responds with lines that begin with "troupe-apply".
 // Other lines, such as a login banner, are skipped. The response to run is "done STATUS SIZE SIZE", followed by the
 // command's standard output and standard error.
 //
@@ -23,6 +26,7 @@
 // inactive for a minute.
 //
 // A running command is not killed when that happens, because an interrupted dpkg is worse than a finished one. The
-// command holds the second lock, and the next session waits for that lock. So an administrator who kills apply during
-// an installation can run apply again at once, and the new run inspects the host only after dpkg has ended.
+// command holds the second lock, and the next session waits up to ten minutes for that lock. So an administrator who
+// kills apply during an installation can run apply again at once, and the new run inspects the host only after dpkg has
+// ended.
 package sshhost
