@@ -22,7 +22,8 @@ func (b Bounds) String() string {
 }
 
 // At returns the bounds on the cluster's revision at the time at. present must be a revision that was read after that
-// time. It serves as the upper bound if no note gives one.
+// time. It serves as the upper bound if the members' recorded times give none. The result is zero if those times do not
+// reach back to at.
 func (t Table) At(at time.Time, present int64) Bounds {
 	reached, _ := slices.BinarySearchFunc(t.notes, at, func(n note, at time.Time) int { return n.reached.Compare(at) })
 	if reached == 0 {

@@ -2,8 +2,8 @@ package times
 
 import "time"
 
-// exactSpanMax is the longest Span that is shown as a single time. That time is the span's middle, rounded to a second,
-// and so is wrong by less than 3 s.
+// exactSpanMax is the longest Span, the period in which a revision may have been written, that is shown as a single
+// time. That time is the span's middle, rounded to a second, and so is wrong by less than 3 s.
 const exactSpanMax = 4 * time.Second
 
 // Span is the period in which a revision was written. An unknown bound is zero.

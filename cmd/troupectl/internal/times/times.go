@@ -1,6 +1,7 @@
 // Package times estimates when a revision was written. It uses the notes that troupe's voters keep in memory, each of
 // which records when the member saw a revision. Each note gives a bound that is true by itself, so a missing member or
-// a gap in the notes makes an estimate less exact, but never wrong.
+// a gap in the notes makes an estimate less exact, but not wrong. Drift between the members' clocks can still shift an
+// estimate.
 package times
 
 import (
@@ -49,8 +50,9 @@ func Ask(ctx context.Context, client *clientv3.Client) Response {
 	return newResponse(&r, sent, time.Now())
 }
 
-// newResponse converts the ages in a member's response into times. The member measured the ages at an unknown point
-// between sent and received, so a slow call widens the bounds.
+// newResponse converts a member's response, which gives the ages of revisions in milliseconds, into times by this
+// machine's clock. The member measured the ages at an unknown point between sent and received, so a slow call widens
+// the bounds.
 func newResponse(r *proto.RevisionTimesResponse, sent, received time.Time) Response {
 	a := Response{cluster: r.ClusterId, served: true}
 	for _, n := range r.Notes {
@@ -147,9 +149,9 @@ func (t Table) Of(revision int64) Span {
 	if i > 0 {
 		span.NotBefore = t.notes[i-1].current
 	}
-	// The bounds can cross: two members may take their notes within a millisecond, and their clocks drift apart by more
-	// than that. Bounds that cross only slightly still give the time. If they cross by more than exactSpanMax, the members
-	// contradict each other, and the time is unknown.
+	// The bounds can cross: two members may record the times of their revisions within a millisecond of each other, and
+	// their clocks drift apart by more than that. Bounds that cross only slightly still give the time. If they cross by
+	// more than exactSpanMax, the members contradict each other, and the time is unknown.
 	if span.NotBefore.After(span.NotAfter) {
 		span.NotBefore, span.NotAfter = span.NotAfter, span.NotBefore
 		if !span.Exact() {
