@@ -18,8 +18,9 @@ type job struct {
 	Stuck             bool    `json:"stuck"`
 }
 
-// longJobs counts the actor's jobs that have run for at least a second and are expected to end. The count is a sort
-// key. Counting shorter jobs would make rows swap places, and counting endless jobs would keep an actor on top forever.
+// longJobs counts the actor's jobs that have run for at least a second and are expected to end. The count is a sort key
+// for the table of actors in `troupectl top`. Counting shorter jobs would make rows swap places, and counting endless
+// jobs would keep an actor on top forever.
 func (a actor) longJobs() (n int) {
 	for _, j := range a.Jobs {
 		if j.AgeSeconds >= 1 && j.StuckAfterSeconds > 0 {
