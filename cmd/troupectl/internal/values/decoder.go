@@ -19,7 +19,8 @@ const decoderTimeout = 10 * time.Second
 var errTooMuchOutput = fmt.Errorf("it printed more than %d MiB", shownBytesMax>>20)
 
 // Decoder is a shell command that reads a value and prints it in a readable form. The empty Decoder selects the
-// built-in decoding, which turns Kubernetes objects into YAML and leaves other values unchanged.
+// built-in decoding, which turns Kubernetes objects into YAML, decompresses values that Kubernetes has compressed, and
+// leaves other values unchanged.
 type Decoder string
 
 // AddFlag adds --decoder.

@@ -16,8 +16,8 @@ import (
 const exactEditsMax = 100
 
 // Diff returns the lines of a unified diff of two values, without the file name header and without line endings. The
-// result is empty only if the values are equal. Single-line JSON is indented before the comparison, and binary values
-// are compared as hex dumps.
+// result is empty only if the values are equal. If each value is single-line JSON or empty, the values are indented
+// before the comparison, unless that would make them equal. If either value is binary, both are compared as hex dumps.
 func Diff(before, after []byte) []string {
 	if bytes.Equal(before, after) {
 		return nil
