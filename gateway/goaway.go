@@ -25,7 +25,8 @@ func (s *Server) LongestRoundTrip() (longest time.Duration) {
 // retry a rejected write. Instead it closes the client ports, sends GOAWAY, and ends the calls that would never finish
 // by themselves, such as watches.
 //
-// GoAway returns when all client connections have closed, or when ctx ends. The caller must then call Stop.
+// GoAway returns when all client connections have closed, or when ctx ends. If the member has not become ready yet,
+// GoAway returns at once and moves no client. The caller must then call Stop.
 func (s *Server) GoAway(ctx context.Context) {
 	s.SetStopping()
 	if !s.state.Ready() {
