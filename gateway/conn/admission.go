@@ -8,13 +8,15 @@ import (
 
 // Budget decides how many connections a Set may have. Its methods must not block.
 //
-// Before its first request, a health probe or an operator cannot be told from a flood of clients. So no new connection
-// is rejected. Instead, each connection is either "kept" or "evictable":
+// Before its first request, a health probe or an operator cannot be told from a flood of clients. So the budget rejects
+// no new connection. Instead, each connection is either "kept" or "evictable":
 //   - A connection is kept while an HTTP request runs on it, and permanently from its first gRPC call on. In both
 //     cases, the budget must allow it.
 //   - Every other connection is evictable: it has sent nothing, is in a handshake, is idle, or exceeds the budget.
 //
-// If there are too many evictable connections when a new one arrives, the port with the most closes its oldest.
+// If there are too many evictable connections when a new one arrives, the port with the most closes its oldest, sparing
+// connections that are very new or active (see oldestUnprotected). Each port may always have a few evictable
+// connections, which are its "reserve".
 //
 // For example, 874 connections with watches fill a limit of 1,024 file descriptors. The next client is accepted into
 // its port's reserve, but is not kept, so the application rejects its watch with an error. A probe that connects after
@@ -23,16 +25,17 @@ type Budget interface {
 	// MayKeep reports whether one more connection may be kept, in addition to kept others. again is true if the connection
 	// has already been kept for an earlier request.
 	MayKeep(kept int64, again bool) bool
-	// EvictableMax returns the limits on evictable connections. all is the limit for all ports together. reserve is the
-	// number that each port may have even if that limit is reached.
+	// EvictableMax returns the limits on evictable connections, those that may be closed to make space for new ones. kept
+	// is the number of other connections. all is the limit for all ports together. reserve is the number that each port
+	// may have even if that limit is reached.
 	EvictableMax(kept int64) (all, reserve int64)
 	// Evicting is called before a connection is closed to make space for a new one.
 	Evicting(*Conn)
 }
 
-// makeRoom evicts connections until the port may accept a new one. If all candidates are still protected from eviction,
-// it waits. In a burst, even the oldest connections have already sent their requests, and are only waiting for CPU
-// time.
+// makeRoom evicts connections until the port may accept a new one. A connection is protected from eviction for a short
+// time during its setup and first request. If all candidates are still protected, makeRoom waits, because in a burst
+// even the oldest connections have already sent their requests, and are only waiting for CPU time.
 func (p *Port) makeRoom() {
 	for p.set.Budget != nil && p.detecting.Err() == nil {
 		victim, fits := p.nextVictim()
@@ -74,9 +77,10 @@ func (p *Port) nextVictim() (victim *Conn, fits bool) {
 	return victim, int64(p.evictable.Len()) < reserve
 }
 
-// oldestUnprotected returns the port's oldest evictable connection whose grace period has ended, or nil. It skips up to
-// activeMax connections that have a running call or unread input. Without that limit, lease keepalive streams could
-// fill the port's whole reserve. The caller holds the set's lock.
+// oldestUnprotected returns the connection that the port should close to make space for a new one, or nil. That is the
+// oldest evictable connection (see Budget) whose short protection from eviction has ended. It skips up to activeMax
+// connections that have a running call or unread input. Without that limit, lease keepalive streams could occupy all
+// slots that the port has for new connections. The caller holds the set's lock.
 func (p *Port) oldestUnprotected(activeMax int64) *Conn {
 	var active []*Conn
 	for e, now := p.evictable.Front(), time.Now(); e != nil; e = e.Next() {
@@ -102,11 +106,12 @@ func (c *Conn) protect(grace time.Duration) {
 	c.protected = time.Now().Add(grace)
 }
 
-// EndGrace shortens the grace period of a connection that is not kept, so that the connection can soon be evicted for
-// the next one. Call it after rejecting the connection's call.
+// EndGrace shortens the time for which a new connection is protected from eviction, so that it can soon be closed to
+// make space for the next one. It does nothing if the connection is within the Budget (see Kept). Call it after
+// rejecting the connection's call.
 //
-// With the full requestGrace, a reserve of 16 connections would admit only 64 clients a second, and a health probe
-// would wait 10 s behind a burst of 640 clients.
+// With the full protection of requestGrace, a port with 16 spare slots would admit only 64 clients a second, and a
+// health probe would wait 10 s behind a burst of 640 clients.
 func (c *Conn) EndGrace() {
 	if c.Kept() {
 		return

@@ -13,8 +13,8 @@ import (
 const arrivalsPerTurn = 32
 
 // PaceArrivals returns a function that grpc-go runs in a connection's reader goroutine before it starts each handler.
-// The function yields the processor after every arrivalsPerTurn calls. It also marks the connection as kept, if the
-// budget allows.
+// The function yields the processor after every arrivalsPerTurn calls. It also exempts the connection from being
+// evicted for new connections, if the Budget allows.
 //
 // One read from a socket can contain thousands of small calls. Without the yield, all their handlers would become
 // runnable at once. Every step of every other client's call would then wait behind them in Go's run queue, before the

@@ -3,9 +3,10 @@ package conn
 import "time"
 
 const (
-	// SetupTimeout is how long a client may take for each step of connection setup before its first request. It equals
-	// gRPC's default, and is long enough for six TCP retransmissions in a row. It can be this long because eviction, and
-	// not this timeout, keeps stalled clients from locking others out.
+	// SetupTimeout is how long a client may take for a step of connection setup, such as sending the HTTP/2 preface. The
+	// wait for a plaintext connection's first byte has no timeout, and the wait for the first HTTP/2 request uses
+	// firstRequestTimeout. SetupTimeout equals gRPC's default, and is long enough for six TCP retransmissions in a row. It
+	// can be this long because stalled connections are closed when new ones need their space (see Budget).
 	SetupTimeout = 2 * time.Minute
 	// handshakeTimeout is a fallback for the handshake function's own timeout, which should expire first and log the
 	// reason.
@@ -13,9 +14,10 @@ const (
 	// firstRequestTimeout is how long protocol detection waits for the first HTTP/2 request. gRPC clients may connect long
 	// before their first call, and some give up if their SETTINGS are not acknowledged within 5 s.
 	firstRequestTimeout = 3 * time.Second
-	// handshakeGrace protects a connection from eviction during its TLS handshake, and tlsGrace during each setup step
-	// before and after the handshake. These steps need round trips and CPU time. Without the protection, new connections
-	// in a burst would evict all older ones before any had finished its setup.
+	// handshakeGrace protects a connection from eviction (being closed to make space for a new one) during its TLS
+	// handshake, and tlsGrace during each setup step before and after the handshake. These steps need round trips and CPU
+	// time. Without the protection, new connections in a burst would evict all older ones before any had finished its
+	// setup.
 	handshakeGrace = 5 * time.Second
 	tlsGrace       = time.Second
 	// requestGrace protects a connection from eviction while its first request or its last response is in transit.
@@ -41,8 +43,9 @@ const (
 	// not noticed the close yet.
 	lingerMax      = 5 * time.Second
 	lingerBytesMax = 4 << 20
-	// grpcConn.Write yields to other streams before a write whose size lies between yieldBytesMin and yieldBytesMax.
-	// Before a smaller write, grpc-go has already yielded. A larger write is efficient as it is.
+	// If a connection has several long-lived streams, grpcConn.Write yields the processor to them before a write whose
+	// size lies between yieldBytesMin and yieldBytesMax. Before a smaller write, grpc-go has already yielded. A larger
+	// write is efficient as it is.
 	yieldBytesMin = 1000
 	yieldBytesMax = 16 << 10
 	// pingAckDelay is how long a ping acknowledgement waits to be sent together with another write. It is longer than most

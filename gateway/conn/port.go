@@ -30,8 +30,8 @@ type PortConfig struct {
 	// Hold, if not nil, delays gRPC clients until the channel is closed. To the clients, the connection appears to be
 	// still connecting.
 	Hold <-chan struct{}
-	// TurnAway is called for a client that should wait for Hold, but cannot because too many connections are waiting. If
-	// it returns true, the client is disconnected. Otherwise the client is served at once.
+	// TurnAway is called for a gRPC client that should wait until the channel Hold is closed, but cannot because too many
+	// connections are waiting. If it returns true, the client is disconnected. Otherwise the client is served at once.
 	TurnAway func() bool
 	// Accepted decides whether a new connection is served, before anything is read from it.
 	Accepted func(*Conn) bool

@@ -28,8 +28,9 @@ type release struct {
 // least delay ago, Refused asks the client to open a new connection. Running calls continue, and the client closes this
 // connection after the last of them.
 //
-// A refusal counts as the first again if it has a different outage number than the previous one, or if the previous one
-// was long ago (see refusalMemory).
+// outage is a number that changes whenever the member's state does, for example when it loses or regains its quorum. A
+// refusal counts as the first again if outage has changed since the previous one, or if the previous one was long ago
+// (see refusalMemory).
 func (c *Conn) Refused(outage uint64, delay time.Duration) {
 	r, age := &c.release, int64(time.Since(c.Since))
 	sameOutage := r.outage.Load() == outage

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// Drain closes the listener, and waits until each pending connection has reached its server or has been closed, or
-// until ctx ends. Calling Close instead would lose requests: with TLS, a client sends its first request while its
-// protocol is still being detected.
+// Drain closes the listener, and waits until each connection whose protocol is not known yet has reached its server or
+// has been closed, or until ctx ends. Detection may continue for drainGrace. Calling Close instead would lose requests:
+// with TLS, a client sends its first request while its protocol is still being detected.
 func (p *Port) Drain(ctx context.Context) {
 	p.draining.Store(true)
 	_ = p.listener.Close()
@@ -21,8 +21,11 @@ func (p *Port) Drain(ctx context.Context) {
 }
 
 // hold delays the server's SETTINGS frame until PortConfig.Hold is closed. Until then, a gRPC client regards the
-// connection as still connecting, and uses its other endpoints. At most half of the evictable connections are held like
-// this, so that HTTP health probes can still connect.
+// connection as still connecting, and uses its other endpoints. After holdMax, the connection fails.
+//
+// A client that offers http/1.1 in its TLS handshake is not held. No further client is held either once the waiting
+// connections fill half of the Budget's space for new connections, so that HTTP health probes can still connect.
+// PortConfig.TurnAway decides whether such a further client is served or disconnected.
 func (p *Port) hold(c *pending) error {
 	select {
 	case <-p.cfg.Hold:

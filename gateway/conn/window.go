@@ -7,8 +7,8 @@ import (
 
 const (
 	// WindowBytes is the initial HTTP/2 connection window that a gRPC server must be configured with, for connections that
-	// do not go through demux. The window grows from there up to windowBytesMax, which is also the maximum of grpc-go's
-	// own window estimation.
+	// it does not share with the HTTP server (see package demux). The window grows from there up to windowBytesMax, which
+	// is also the maximum of grpc-go's own window estimation.
 	WindowBytes    = 64 << 10
 	windowBytesMax = 16 << 20
 	// windowPeriod is the time that a client should need at most to send one full window. It therefore limits how long a
@@ -25,7 +25,8 @@ const (
 )
 
 // window sizes the HTTP/2 flow-control window of a connection. It grows the window to the most that the client has sent
-// in one windowPeriod.
+// in one windowPeriod, up to windowBytesMax. The window of a connection that gRPC shares with the HTTP server stays
+// fixed.
 //
 // A client writes as much to its socket as the window allows. With a large window on a slow link, small requests would
 // wait in the socket behind large ones, even behind canceled ones. With a small window, the data stays in the client's
