@@ -92,8 +92,8 @@ func (c *core) addResponse(to reply, err error) {
 	c.out.responses = append(c.out.responses, response{to, err})
 }
 
-// grant tries to reserve memory for the first waiter in each session's queue, starting with the sessions that hold the
-// fewest response bytes. It reports whether it has served any waiter.
+// grant tries to reserve memory for the first waiting response in each connection's queue, starting with the
+// connections that hold the fewest response bytes. It reports whether any response has got its memory.
 func (c *core) grant(now time.Time) (served bool) {
 	var heads []*waiter
 	for s, queue := range c.queues {
@@ -145,8 +145,9 @@ func (w *waiter) apply(c *core, now time.Time) {
 	c.pool.queued.Add(1)
 }
 
-// enqueue adds w to a session's queue, ahead of any waiters at the end that need more than twice as much memory. A
-// connection's watch events then do not wait behind a huge Range response on the same connection.
+// enqueue adds w, a response that waits for memory, to its connection's queue, ahead of any responses at the end that
+// need more than twice as much memory. A connection's watch events then do not wait behind a huge Range response on the
+// same connection.
 func enqueue(queue *list.List, w *waiter) *list.Element {
 	for e := queue.Back(); e != nil; e = e.Prev() {
 		if e.Value.(*waiter).bytes <= 2*w.bytes {

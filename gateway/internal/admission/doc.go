@@ -7,13 +7,15 @@
 // must leave free. In addition to the pool, there is a small reserve for connections that hold very little.
 //
 // If something fits into neither, the package first ends stalled uploads (upload.go) and measures the memory again. If
-// it still does not fit, a response waits, and anything else is rejected.
+// it still does not fit, a response waits, unless it could never fit, and a call or a request is rejected. The response
+// to a write that has been applied is charged even if it does not fit.
 //
 // # The actor
 //
-// While no response is waiting, handlers charge and release memory on shared counters, and the actor sleeps. A response
-// that does not fit is queued by the actor, which first serves the Session (one connection) that holds least. While
-// memory is short, the actor also evicts clients that do not read their responses (evict.go).
+// While no response is waiting, handlers charge and release memory on shared counters, and the actor sleeps unless
+// memory is getting short. A response that does not fit is queued by the actor, which first serves the Session (one
+// connection) that holds least. While memory is short, the actor also evicts clients that do not read their responses
+// (evict.go).
 //
 // No wake-up of the actor is lost. The actor publishes the length of the queue before it reads the counters. A handler
 // releases its reservation before it reads that length and ticks the actor. Memory that calls and connections free does

@@ -60,8 +60,9 @@ func (m check) apply(c *core, now time.Time) {
 }
 
 // evict handles a memory shortage by closing connections whose clients have stopped reading, starting with the one that
-// has the most unread bytes. It stops once the remaining unread bytes are too few to keep any response waiting. So when
-// a flood of calls causes the shortage, a client does not lose its connection over one unread event.
+// has the most unread bytes. It stops once the remaining unread bytes are at most an eighth of the memory for messages,
+// which is too little to keep a response waiting. So when a flood of calls causes the shortage, a client does not lose
+// its connection over one unread event.
 func (c *core) evict(stalled []eviction) {
 	slices.SortFunc(stalled, func(a, b eviction) int { return cmp.Compare(b.unread, a.unread) })
 	var unread int64

@@ -158,8 +158,9 @@ func (g *Gateway) AwaitCollection() { g.pool.memory.AwaitCollection() }
 // Short reports whether any response is waiting for memory.
 func (g *Gateway) Short() bool { return g.pool.queued.Load() > 0 }
 
-// Drain waits until all calls counted in Work have ended and their responses have been written. It does not wait for
-// watch events. If ctx ends first, it returns the context's cause. The caller must already be rejecting new calls.
+// Drain waits until all running calls that Gateway.Work counts have ended and their responses have been written. It
+// does not wait for watch events. If ctx ends first, it returns the context's cause. The caller must already be
+// rejecting new calls.
 func (g *Gateway) Drain(ctx context.Context) error {
 	return cmp.Or(g.awaitZero(ctx, &g.Work.count), g.awaitZero(ctx, &g.pool.byKind[Response]))
 }

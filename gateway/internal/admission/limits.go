@@ -22,8 +22,9 @@ const (
 	// keepHeadroom is how much memory must be free for a new connection to be kept. It equals the headroom of a connection
 	// that has four open calls.
 	keepHeadroom = 4 * callBytes * headroomFactor
-	// descriptorsReserved is the number of file descriptors left for files and peers. In addition, portsExpected ports
-	// each have a reserve. With a limit of 1,024 descriptors, clients get 874, as in etcd.
+	// descriptorsReserved is the number of file descriptors left for files and peers. In addition, each of portsExpected
+	// ports gets 16 to 64 spare descriptors, so that it can still accept probes and operators when clients have used up
+	// theirs. With a limit of 1,024 descriptors, clients get 874, as in etcd.
 	descriptorsReserved = 86
 	portsExpected       = 4
 	// callKinds is the number of Limit fields in Limits.
@@ -117,9 +118,10 @@ func (l *Limit) Bound() int64 {
 	return l.gateway.pool.capacity.Load() / l.cost
 }
 
-// MayKeep implements conn.Budget. A new connection must leave keepHeadroom free. So the first few calls of each
-// existing connection take precedence over new connections, and a flood of connections cannot stop the clients that are
-// already connected.
+// MayKeep implements conn.Budget. It reports whether one more connection may become safe from eviction, in addition to
+// kept others. That requires a free file descriptor. Unless the connection has been kept before (again), keepHeadroom
+// bytes, or an eighth of a small pool, must be free too. So the first few calls of each existing connection take
+// precedence over new connections, and a flood of connections cannot stop the clients that are already connected.
 func (g *Gateway) MayKeep(kept int64, again bool) bool {
 	return kept < g.Limits.Connections && (again || g.affordsConnection())
 }

@@ -12,7 +12,7 @@ const localClient = "local"
 
 // ClientName returns the name of the client that a call on this connection is attributed to. That is user, if user is
 // not empty. Otherwise it is the common name of the connection's verified certificate, or failing that the connection's
-// IP address.
+// IP address. A call without either, as on a Unix socket, is attributed to "local".
 func (s *Session) ClientName(user string) string {
 	if user != "" {
 		return user

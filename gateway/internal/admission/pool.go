@@ -74,9 +74,10 @@ const (
 	sampleBytesMax = 8 << 20
 )
 
-// rank is the priority with which a call or a response may use the pool's reserve, expressed as how many sixteenths of
-// the reserve it may fill. Responses rank low, because they can wait. Lease renewals rank high, because they must not
-// fail. But keepalive streams are long-lived, so a flood of them must still leave a part for operators' calls.
+// rank is the priority with which a call or a response may use the reserve, the small amount of extra memory for
+// connections that hold little when the pool is full. A rank is how many sixteenths of the reserve the call or response
+// may fill. Responses rank low, because they can wait. Lease renewals rank high, because they must not fail. But
+// keepalive streams are long-lived, so a flood of them must still leave a part for operators' calls.
 type rank int64
 
 const (
@@ -153,7 +154,8 @@ func (p *pool) quiet() bool {
 }
 
 // headroom is the rule that decides which connection gets memory. It returns how many bytes must stay free if a
-// connection is to hold held bytes of one kind, in a pool of size whole.
+// connection is to hold held bytes of one kind (requests, responses, or one kind of open call), in a pool of size
+// whole.
 //
 // If memory went to whoever asked first, one flooding client would lock out all others. So the more a connection holds,
 // the more it must leave free. The headroom rises steeply up to an eighth of the pool, and slowly from there.
@@ -166,9 +168,10 @@ func headroom(held, whole int64) int64 {
 	return min(held*headroomFactor, (whole+min(held, whole))/headroomDivisor)
 }
 
-// headroomBehind returns the headroom rule for a response that would overtake a waiting response of owed bytes. Unless
-// its connection holds very little, the overtaking response must leave the owed bytes free too. Otherwise a stream of
-// smaller responses would take all memory as soon as it is released, and the waiting response would starve.
+// headroomBehind returns the rule for how much memory a response must leave free, if it would overtake a waiting
+// response of owed bytes. Unless its connection holds very little, the overtaking response must leave the owed bytes
+// free too. Otherwise a stream of smaller responses would take all memory as soon as it is released, and the waiting
+// response would starve.
 //
 // For a huge waiting response, only a part of its size is kept free, because other responses would otherwise wait while
 // much memory is unused.
@@ -188,8 +191,9 @@ func headroomBehind(owed int64) headroomRule {
 // charged.
 func (p *pool) affordsCalls(held int64) bool { return p.free() >= headroom(held, p.capacity.Load()) }
 
-// forMessages returns the pool size from which the headroom of requests and responses is calculated. It excludes the
-// memory of connections and open calls. Otherwise a member with many clients could never send a large response.
+// forMessages returns the pool size from which headroom calculates how much memory a request or a response must leave
+// free. It excludes the memory of connections and open calls. Otherwise a member with many clients could never send a
+// large response.
 func (p *pool) forMessages() int64 { return p.capacity.Load() - p.calls.Load() }
 
 // take charges bytes if at least needed bytes are free. It returns the capacity on which it based that decision. If
@@ -211,8 +215,9 @@ func couldFit(bytes, capacity int64) bool { return bytes+headroom(bytes, capacit
 
 func (p *pool) reserveMax() int64 { return p.highest.Load() / reserveDivisor }
 
-// takeReserve tries to take bytes from the reserve, for a connection that will then hold held bytes of the same kind.
-// It reports whether it succeeded.
+// takeReserve tries to take bytes from the reserve, a small amount of memory beyond the pool, and reports whether it
+// succeeded. held is what the connection will then hold of the same kind, and must not exceed allowanceBytes. as limits
+// how much of the reserve may be filled.
 //
 // A measurement of the memory includes some garbage, so a flood can make the pool look full for a short time. The
 // reserve does not depend on the latest measurement, and keeps clients with small needs working during that time.
@@ -240,8 +245,8 @@ func (p *pool) charge(bytes int64) {
 }
 
 // record finishes the accounting after p.held has changed by held bytes, and adds allocated to p.allocated. If enough
-// has changed, it samples the capacity before it returns. Caches thereby give back the memory that a large charge
-// needs, before the caller allocates it.
+// has changed, it reads the pool's capacity from Memory.Capacity before it returns. That call makes caches give back
+// the memory that a large charge needs, before the caller allocates it.
 func (p *pool) record(held, allocated int64) {
 	p.allocated.Add(allocated)
 	change := max(held, -held, allocated, -allocated)

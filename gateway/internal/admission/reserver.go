@@ -104,9 +104,10 @@ func (r *Reserver) Bytes() int {
 // CouldReserve reports whether bytes would fit if no other client held any memory. It implements
 // watchactor.BoundedCredit.
 //
-// Data that other clients are loading lowers the measured capacity for a while. So, like a waiting read, CouldReserve
-// keeps measuring. It returns false after growthWaitMax in a quiet pool, or after waitMax. It returns false at once if
-// bytes exceeds what the highest capacity so far allows.
+// Data that other clients are loading lowers the measured capacity for a while. So CouldReserve blocks, and keeps
+// measuring until bytes fit. It returns false after growthWaitMax during which clients have held little memory, after
+// waitMax in any case, or when the call ends. It returns false at once if bytes exceeds what the highest capacity so
+// far allows.
 func (r *Reserver) CouldReserve(bytes int) bool {
 	p := &r.gateway.pool
 	fits := func() bool { return couldFit(int64(bytes), p.capacity.Load()) }
@@ -156,8 +157,8 @@ func (g *Gateway) refuseResponse(bytes int, reason error) error {
 // nil for a response smaller than CountedBytesMin.
 //
 // Take never waits. If too little was reserved, it exceeds the pool's capacity, because a write that has been applied
-// must get its response. From this point on, the client is expected to read the response. If the session ends first,
-// that releases the reservation.
+// must get its response. From this point on, the client is expected to read the response. If the connection closes
+// first, that releases the reservation.
 func (r *Reserver) Take(bytes int) *Reservation {
 	if bytes < CountedBytesMin {
 		r.Release()

@@ -143,8 +143,9 @@ func (s *Session) useReserve(limit *Limit, held int64) bool {
 	return true
 }
 
-// Leave undoes Enter or Charge. If the session has calls of this kind that were admitted through the reserve, Leave
-// returns one call's cost to the reserve, no matter which call has ended.
+// Leave undoes Enter or Charge. A call that does not fit into the pool may be admitted through the reserve, a small
+// amount of extra memory. If the connection has such calls of this kind, Leave returns one call's cost to the reserve,
+// no matter which call has ended.
 func (s *Session) Leave(limit *Limit) {
 	s.uncharge(limit)
 	reserved := &s.reserved[limit.index]

@@ -45,9 +45,9 @@ func (s *sharedParts) leave(parts []Part) (bytes int64) {
 	return bytes
 }
 
-// Share records that the response refers to parts, and has no copy of them, so that the pool is charged only once for
-// each part. The sharing lasts until the reservation's size changes. The response's session still counts as holding the
-// full size.
+// Share records that the response refers to parts, and has no copy of them, so that the clients' memory pool is charged
+// only once for each part, however many responses share it. The sharing lasts until the reservation's size changes. The
+// response's connection still counts as holding the full size.
 //
 // Share does nothing on a nil Reservation. It must be called at most once.
 func (r *Reservation) Share(parts []Part) {

@@ -101,9 +101,9 @@ func (u *Upload) Grow(bytes int64) error {
 	return u.reservation.admit(Copies*bytes, bytes, uploadHeadroom)
 }
 
-// uploadHeadroom is the headroom rule for an upload that has already begun. It demands less free memory than Announce
-// does for a new upload. Otherwise, in a flood, new uploads would keep taking the memory that half-finished uploads
-// need, and none would finish.
+// uploadHeadroom returns how much memory must stay free when more of an upload, a large request that is still arriving,
+// is charged. It demands less free memory than Announce does for a new upload. Otherwise, in a flood, new uploads would
+// keep taking the memory that half-finished uploads need, and none would finish.
 func uploadHeadroom(held, whole int64) int64 { return headroom(held, whole) * 2 / 3 }
 
 // End unregisters the upload, and reports whether it was interrupted. If so, End also releases the upload's memory. It
