@@ -19,7 +19,8 @@ type admission struct {
 }
 
 // respondToPeers handles the questions of peers that search for a cluster, once this member has a cluster itself. It
-// also handles the end of the admit task. It returns false for any other message.
+// also handles the end of the task admit, in which a leader changes the membership for a peer that asks to join. It
+// returns false for any other message.
 func (c *core) respondToPeers(m message) bool {
 	switch m := m.(type) {
 	case asked:

@@ -11,8 +11,9 @@ import (
 )
 
 // A starting member makes start attempts (Opener.TryOpen) until one of them decides to serve or to refuse the files.
-// The attempts go on in the states Waiting, Withheld, Postponed and Repairing. So the member needs no restart when a
-// fault has passed, or when an operator has fixed it.
+// Each attempt examines the data directory anew. The attempts go on for as long as the start is delayed, in the states
+// Waiting, Withheld, Postponed and Repairing. So the member needs no restart when a fault has passed, or when an
+// operator has fixed it.
 
 const (
 	// waitPauseMin is the first pause between two start attempts in the states Waiting and Postponed. The pause then
@@ -91,8 +92,9 @@ func (c *core) beginAttempt() {
 	o.learnt.BackupAsked = false
 }
 
-// giveUpOnBackup cancels the task askBackup, and begins the next start attempt without its result. It does not wait for
-// the job to end, because a call that is blocked in a file system ignores its context.
+// giveUpOnBackup cancels the task askBackup, which reads the continuous backup, and begins the next attempt to open the
+// data directory without its result. It does not wait for the job to end, because a call that is blocked in a file
+// system ignores its context.
 func (c *core) giveUpOnBackup() {
 	if c.opening.asking {
 		c.emit(cancel{askBackup, context.DeadlineExceeded})
@@ -161,8 +163,8 @@ func (c *core) pauseIn(s State, reason string, pause time.Duration) {
 	c.emit(arm{timer{taskTimer, tryOpen}, pause})
 }
 
-// searchIn enters state s, and begins the rounds of questions to the peers. If an earlier search has chosen a member
-// ID, the member keeps that ID, because a leader may have admitted it already.
+// searchIn enters state s, and begins to poll the peers for a cluster that the member can join or bootstrap. If an
+// earlier search has chosen a member ID, the member keeps that ID, because a leader may have admitted it already.
 func (c *core) searchIn(s State, f *AutoBootstrap) {
 	c.opening.learnt.Plan = nil
 	c.search = search{autoBootstrap: f, self: c.search.self}
@@ -173,8 +175,9 @@ func (c *core) searchIn(s State, f *AutoBootstrap) {
 	c.emit(arm{timer{taskTimer, query}, 0})
 }
 
-// delayIn enters state s, unless the member is already in it. It publishes the reason first, so that no probe sees the
-// new state with the reason of the previous one.
+// delayIn enters state s, unless the member is already in it. s is a state in which the start is delayed, and reason
+// describes what the member waits for. delayIn publishes the reason first, so that no health probe sees the new state
+// with the reason of the previous one.
 func (c *core) delayIn(s State, reason string) {
 	if c.state != s {
 		c.status = status{reason: c.describe(s, reason)}
@@ -191,9 +194,10 @@ func (c *core) notServing(m message) {
 	}
 }
 
-// repairing handles a message in the state Repairing. The member asks its peers for a leader, like a member without
-// data. It repeats its start attempt only between two rounds of questions, never during one. The attempt might find the
-// files intact again, and must not open them while a leader is removing the member that they belong to.
+// repairing handles a message in the state Repairing, in which a member with corrupt files waits to rejoin under a new
+// ID. The member polls its peers for a leader, like a member without data. It also repeats its start attempt, which
+// examines the files, but only between two polls and never during one. The attempt might find the files intact again,
+// and must not open them while a leader is removing the member that they belong to.
 func (c *core) repairing(m message) {
 	e, _ := m.(ended)
 	found, ok := c.queryPeers(m)
@@ -203,8 +207,9 @@ func (c *core) repairing(m message) {
 	o := &c.opening
 	leader := found.Conclusion == autobootstrap.Enroll
 	replaced := found.Replaced && o.mayEnroll // the old member ID is removed, so the files can never serve again
-	// An unresponsive peer can make every round last longer than the pause between two start attempts, so that the next
-	// attempt would always be due. The first round after an attempt must still lead to the request to join.
+	// An unresponsive peer can make every poll of the peers last longer than the pause between two attempts to open the
+	// files. The next attempt would then always be due, and the member would never ask to join. So no attempt is due after
+	// the first poll that follows an attempt, if that poll has found a leader and the member may ask to join.
 	due := c.now >= o.nextAttempt && !(o.justLooked && leader && o.mayEnroll)
 	o.justLooked = false
 	reason := found.Reason

@@ -43,7 +43,8 @@ type AutoBootstrap struct {
 	// KeepSource, unless nil, is called before KeepID. It records which backup, if any, the new cluster begins from.
 	KeepSource func(autobootstrap.Backup) error
 	// RestoreCluster creates a new cluster from this member's backup. It calls confirm as its last step, and fills the
-	// data directory only if confirm succeeds. RestoreCluster must be set if FindBackup can report a Backup with a Target.
+	// data directory only if confirm succeeds. RestoreCluster must be set if FindBackup can report a Backup with a Target,
+	// which comes from --initial-restore.
 	RestoreCluster func(ctx context.Context, plan autobootstrap.Plan, source autobootstrap.Backup,
 		confirm func() error) error
 	// Restore, unless nil, is called instead of RestoreCluster. It creates a cluster of this member alone, which the other

@@ -168,8 +168,8 @@ func (c *Client) FailAtOnce(err error) {
 	_ = c.ref.Tell(actors.Normal, leave{cause: err, atOnce: true})
 }
 
-// Report tells the actor of a fault in the member's files. The actor stores the finding, and stops serving if the
-// finding's kind requires that. cause is the error with which the member would stop; nil stands for f.Reason.
+// Report tells the actor of a fault in the member's files. The actor stores f, the record of that fault, on disk, and
+// stops serving if f.Kind requires that. cause is the error with which the member would stop; nil stands for f.Reason.
 func (c *Client) Report(f proto.Finding, cause error) {
 	_ = c.ref.Tell(actors.Control, reported{f, cause})
 }

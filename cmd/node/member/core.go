@@ -181,8 +181,10 @@ func (c *core) beginServing() {
 }
 
 // awaitsVote reports whether the member runs with --initial-cluster-state=auto, and has yet to be promoted to a voter.
-// Clients already have such a member among their endpoints. A client without health checks would lose its watches and
-// leases on a learner, so the member holds client connections until its promotion.
+// It returns false for a member that is configured to stay a learner.
+//
+// Clients already have a member that awaits promotion among their endpoints. A client without health checks would lose
+// its watches and leases on a learner, so the member holds client connections until its promotion.
 func (c *core) awaitsVote() bool {
 	f := c.cfg.AutoBootstrap
 	if f == nil || f.Self.StaysLearner {
@@ -233,8 +235,9 @@ func (c *core) beginPublish() {
 	c.followPublish()
 }
 
-// followPublish cancels the running Publish task when a leader of another term is known. A forwarded proposal is lost
-// when the leader changes, and the task would otherwise wait for the whole request timeout.
+// followPublish cancels the running Publish task, which proposes the member's name and client URLs, when a leader of
+// another term is known. A forwarded proposal is lost when the leader changes, and the task would otherwise wait for
+// the whole request timeout.
 func (c *core) followPublish() {
 	raft := c.facts.Raft
 	if !c.running[Publish] || raft.Leader == 0 {
@@ -246,8 +249,9 @@ func (c *core) followPublish() {
 	c.publishTerm = raft.Term
 }
 
-// endPublish handles the result of the Publish task. After a success, the start goes on with SettleVersion. An error
-// that a retry cannot fix stops the member. After any other error, the task is repeated.
+// endPublish handles the result of the Publish task, which proposes the member's name and client URLs. After a success,
+// the start goes on with SettleVersion, the wait for a cluster version. An error that a retry cannot fix stops the
+// member. After any other error, the task is repeated.
 func (c *core) endPublish(err error) {
 	switch {
 	case err == nil:
@@ -266,11 +270,13 @@ func (c *core) endPublish(err error) {
 }
 
 // awaitLeader counts the ticks for which a starting member has known no leader. Such a member may never become ready,
-// and the health service and Introspect must be able to report that. So after serving.QuorumLostTicks, the member
-// releases the client connections that it has been holding.
+// and the gRPC services for health and introspection must be able to report that. So after serving.QuorumLostTicks, the
+// member releases the client connections that it has been holding. No ticks are counted while the member waits to be
+// promoted to a voter.
 //
-// If Facts.MayServeAlone is set, the member then also serves the calls that need only its local data. It does not serve
-// them any earlier, because that data may be older than what the member served before its restart.
+// If Facts.MayServeAlone is set, the member then also serves the calls that need only its local data, provided that it
+// is in the state Joining and no election waits for its disk. It does not serve them any earlier, because that data may
+// be older than what the member served before its restart.
 func (c *core) awaitLeader(m message) {
 	if !isTick(m) {
 		return

@@ -83,8 +83,9 @@ func (c *core) endKeep(m ended) {
 	}
 }
 
-// finishStop enters Stopped. If a finding has not been stored yet, it first makes one more attempt and waits for up to
-// keepWaitMax, because the next start may not detect the fault again.
+// finishStop enters Stopped. If a finding, the record of a fault in the files, has not been stored yet, finishStop
+// first tries once more to store it, and waits for up to keepWaitMax, because the next start may not detect the fault
+// again.
 func (c *core) finishStop() {
 	c.keepNext()
 	if !c.running[keep] {

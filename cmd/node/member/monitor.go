@@ -23,11 +23,13 @@ import (
 // keeps serving.
 
 const (
-	// noSpaceTicks is how long a member with a full disk may lack a confirmed index before it is behind. It allows for the
-	// time that the entries need to arrive.
+	// noSpaceTicks is for how many ticks a member with a full disk may fail to apply an index that a quorum has confirmed.
+	// After that, the member counts as behind, and sends its clients to other members. The delay allows for the time that
+	// the entries need to arrive.
 	noSpaceTicks = 2
-	// slowQuorumTicks is the number of ticks without a confirmation after which the quorum is lost, while raft knows a
-	// leader. Without a leader, the shorter serving.QuorumLostTicks applies.
+	// slowQuorumTicks is the number of ticks without a successful ReadIndex round after which the quorum counts as lost,
+	// while raft knows a leader. Without a leader, or while the WAL's disk is stalled, the shorter serving.QuorumLostTicks
+	// applies.
 	//
 	// A ReadIndex round needs four messages, and can take seconds on a lossy or congested link while heartbeats still
 	// arrive. The limit is short enough for a member that cannot reach its leader to send a client away in time to renew a
@@ -102,8 +104,9 @@ func (c *core) askQuorum() {
 }
 
 // leaderKnown is called in each turn in which raft knows a leader. If the quorum was lost for lack of a leader, the
-// member admits calls again at once, as etcd does. It stays degraded until it has applied a confirmed index, so
-// leaderKnown asks for such an index without waiting for the next tick.
+// member admits calls again at once, as etcd does, unless its WAL's disk is stalled. It stays in the state Degraded
+// until it has applied an index that a ReadIndex round has confirmed, so leaderKnown asks for such an index without
+// waiting for the next tick.
 func (c *core) leaderKnown() {
 	if c.contact.leaderless > 0 && c.readiness.QuorumLost && c.facts.Raft.DiskStalledTicks == 0 {
 		c.contact.unconfirmed, c.lag = 0, lag{}
@@ -181,8 +184,10 @@ func (c *core) countSilence() {
 	}
 }
 
-// overdue returns the index about which the task confirm should ask the other voters, or 0. That is lag.index, if it
-// will have been unapplied for the request timeout at the next tick, and no other voter is known to have applied it.
+// overdue returns an index that this member is late to apply, or 0. The next check of the quorum (the task confirm)
+// asks the other voters whether they have applied that index. The index is lag.index, which a quorum has confirmed. It
+// is returned if it will have been unapplied for the request timeout at the next tick, and no other voter is known to
+// have applied it.
 func (c *core) overdue() proto.Index {
 	if c.lag.peerApplied || c.lag.ticks+1 < c.requestTicks() {
 		return 0

@@ -10,7 +10,8 @@ import (
 
 const (
 	// versionPollPause is the pause between two polls in which a leader asks its peers for their versions. A change of the
-	// term or the membership starts a poll at once.
+	// term or the membership starts a poll at once, unless one is running. The polls end when no response could change the
+	// cluster version.
 	//
 	// While the cluster has no version yet, every member polls, with firstVersionPollPause. The first leader then already
 	// has the versions when it is elected.

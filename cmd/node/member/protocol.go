@@ -96,8 +96,9 @@ const (
 	PollVersions
 	// HandOver transfers leadership.
 	HandOver
-	// Withdraw gives up leadership, and stops the actors that a Detached or Damaged member must not run. After that,
-	// CheckReplaceable runs repeatedly. It returns an error once the member may stop.
+	// Withdraw gives up leadership, and stops the actors that a member must not run once its files have left their path
+	// (Detached) or its database is corrupt (Damaged). After that, CheckReplaceable runs repeatedly. That task returns an
+	// error once the member may stop.
 	Withdraw
 	CheckReplaceable
 	// goAway calls Clients.GoAway, and closeClients calls Clients.Stop.

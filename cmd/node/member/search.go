@@ -14,8 +14,9 @@ import (
 const (
 	// queryPause is the pause between two rounds of questions to the peers.
 	queryPause = 250 * time.Millisecond
-	// confirmPause is the pause before the second round of questions, which confirms a bootstrap. If a running member is
-	// missing from --initial-cluster, it has this long to send a raft request, which prevents the bootstrap.
+	// confirmPause is the pause between a poll that finds all members of --initial-cluster empty and the second poll,
+	// which confirms the bootstrap. If a running member is missing from --initial-cluster, it has this long to send a raft
+	// request, which prevents the bootstrap.
 	confirmPause = time.Second
 	// backupPause is the pause between two reads of the backup, while the members cannot decide which backup, if any, the
 	// new cluster begins from.
@@ -40,7 +41,7 @@ type search struct {
 	// accepted is the source of the new cluster that this member has agreed to, by storing self.ID on disk. The source is
 	// a backup, or the zero Backup for an empty cluster. accepted is nil until the member has agreed.
 	accepted *autobootstrap.Backup
-	// staleRound is true if the replies of the running round of questions must be discarded. Another member has meanwhile
+	// staleRound is true if the replies of the running poll of the peers must be discarded. Another member has meanwhile
 	// asked to confirm a bootstrap, so the replies may describe a cluster that is gone.
 	staleRound bool
 	// proposed are the member IDs from the first round of questions. The second round must return the same IDs.
@@ -121,8 +122,8 @@ func (c *core) enrolling(m message) {
 	}
 }
 
-// queryPeers handles the messages that all searching states have in common. If m ends a round of questions whose result
-// the caller must act on, queryPeers returns that result and true.
+// queryPeers handles the messages that are common to all states in which the member polls its peers for a cluster. If m
+// ends a poll whose result the caller must act on, queryPeers returns that result and true.
 func (c *core) queryPeers(m message) (found autobootstrap.Finding, ok bool) {
 	s := &c.search
 	switch m := m.(type) {
@@ -158,8 +159,8 @@ func (c *core) endRound(m ended) (found autobootstrap.Finding, ok bool) {
 	return found, false
 }
 
-// assess evaluates the replies to a round of questions. It returns false if the member must first read the backup or
-// store its ID, and has started the task for that.
+// assess evaluates the peers' replies to one poll of a member that searches for a cluster. It returns false if the
+// member must first read the backup or store its member ID for a bootstrap, and has started the task for that.
 func (c *core) assess(replies []autobootstrap.Reply) (found autobootstrap.Finding, ok bool) {
 	s := &c.search
 	if origin := s.autoBootstrap.Damaged; origin != nil {
@@ -287,8 +288,9 @@ func (c *core) wait(reason string) {
 // endSearch ends the search for a cluster. Without an Opener, or with an error, it delivers the result and enters
 // Starting, where the member waits for Begin.
 //
-// With an Opener, it begins another start attempt instead, which creates the files for plan. A member with corrupt
-// files stays in Repairing during that attempt.
+// With an Opener, endSearch instead begins another attempt to open the data directory. That attempt creates the files
+// for plan, or opens the files that a restore has written if plan is zero. A member with corrupt files stays in
+// Repairing during that attempt.
 func (c *core) endSearch(plan autobootstrap.Plan, err error) {
 	if !c.opening.active || err != nil {
 		c.opening = opening{}

@@ -56,8 +56,8 @@ func confirmRestore(ctx context.Context, cfg *Config, r run) error {
 		}
 	}
 	replies := f.AskAll(ctx, self.ListedURLs(), r.question, cfg.queryTimeout())
-	// A member that has restarted keeps its ID, but its response has no Accepts. It may have served from another volume in
-	// the meantime, so its earlier agreement does not count.
+	// A member that has restarted keeps its ID, but its response lacks Accepts, the backup that it has agreed to restore.
+	// The member may have served from another volume in the meantime, so its earlier agreement does not count.
 	withdrawn := slices.ContainsFunc(replies, func(reply autobootstrap.Reply) bool {
 		a := reply.Response
 		return a != nil && slices.Contains(r.found.IDs, a.ID) && (a.Accepts == nil || *a.Accepts != *source)

@@ -18,7 +18,7 @@ const (
 	goAwayMax = 2 * time.Second
 	// While a cluster's only voter is down, its clients have no other member to go to, and cannot renew their leases. So
 	// that member stops quickly, and waits only for requests that are already on their way. It waits for soleGoAwayMin,
-	// plus soleRoundTrips round trips to its most distant client.
+	// plus soleRoundTrips round trips to its most distant client, but at most for goAwayMax.
 	soleGoAwayMin  = 200 * time.Millisecond
 	soleRoundTrips = 2
 	// relayHeartbeats is the number of heartbeat intervals for which a stopping member stays after it has transferred
@@ -27,7 +27,7 @@ const (
 	relayHeartbeats = 3
 	relayMax        = time.Second
 	// removalGrace is how long a removed member keeps running, so that the other members and the client that asked for the
-	// removal learn that it is committed. etcd waits for the same time.
+	// removal learn that it is committed. etcd waits for the same time. A signal ends the wait early.
 	removalGrace = time.Second
 	// removedDrainMax replaces drainMax for a member that was removed, or that must stop serving at once. A request that
 	// needs the cluster cannot finish on such a member.

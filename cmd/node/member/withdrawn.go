@@ -2,13 +2,14 @@ package member
 
 import "time"
 
-// A member in the state Detached or Damaged has stopped serving its clients, but must not exit yet. A detached member
-// may have the only copy of the data, and the quorum may need a damaged member's vote. So the member keeps running
-// until the task CheckReplaceable reports that it may stop.
+// A member in the state Detached or Damaged has stopped serving its clients, but must not exit yet. A detached member's
+// files have left their path, so its open files may be the only copy of the data. A damaged member's database is
+// corrupt, but the quorum may need its vote. So the member keeps running until the task CheckReplaceable reports that
+// it may stop.
 
-// replaceablePause is the pause before each run of CheckReplaceable. Suppose that m1 and m2 lose their databases at the
-// same time. The pause lets each publish its state before the other asks, so neither exits because it takes the other
-// for healthy.
+// replaceablePause is the pause before each run of CheckReplaceable, which checks whether a member that has stopped
+// serving may exit. Suppose that m1 and m2 lose their databases at the same time. The pause lets each publish its state
+// before the other asks, so neither exits because it takes the other for healthy.
 const replaceablePause = time.Second
 
 // detach takes the member out of service, because its files are no longer at their path. The member keeps running so
@@ -26,7 +27,8 @@ func (c *core) detach(m detach) {
 
 // loseDatabase takes the member out of service, because its database is corrupt or unreadable. The WAL is intact, so
 // the member keeps voting and appending entries. It stops instead if no other member can use its vote, as with a
-// learner or the only voter.
+// learner or the only voter. It also stops before Client.Begin, and if its files have left their path (the state
+// Detached).
 func (c *core) loseDatabase(cause error) {
 	switch {
 	case c.state.stops() || c.state == Damaged:
