@@ -22,14 +22,16 @@ func (o *options) isNew() bool {
 }
 
 // checkBootstrap returns an error if the member would bootstrap a new cluster with settings that indicate an operator
-// error, such as a misspelled data-dir. A member that has data, or that joins an existing cluster, always passes.
+// error, such as a misspelled data-dir. A member that has data, or that has initial-cluster-state=existing, always
+// passes.
 func (o *options) checkBootstrap() error {
 	if !o.isNew() || o.node.InitialClusterState == "existing" {
 		return nil
 	}
 	err := errors.Join(o.checkSpoiltDataDir(), o.checkLostDataDir(), o.checkLostState())
-	// With auto, the member may only be rejoining its cluster. So the result of checkOpenBootstrap is passed on as
-	// node.Seams.FoundingSlip, and takes effect only if the member is really about to bootstrap.
+	// With auto, a member without data may merely be rejoining its cluster. So the result of checkOpenBootstrap, which
+	// rejects protective settings that would have no effect, is passed on as node.Seams.FoundingSlip, and takes effect
+	// only if the member is really about to bootstrap.
 	if o.node.InitialClusterState == "auto" {
 		return err
 	}
@@ -68,8 +70,9 @@ func emptyPlace(fs *flag.FlagSet, environ []string) string {
 // member would otherwise ignore its real data, and serve an empty cluster from ./NAME.etcd. The cases are:
 //
 //   - data-dir names a directory with a WAL, but in a place that is ignored, such as a flag beside --config-file.
-//   - A flag or variable for data-dir or config-file is empty.
-//   - An unknown variable or key resembles data-dir.
+//   - There is no configuration file, and a flag or variable for data-dir or config-file is empty.
+//   - An unknown key of the configuration file resembles data-dir, or an unknown variable does if there is no such
+//     file.
 //   - The configuration file sets nothing, as if it had been emptied by accident.
 func (o *options) checkLostDataDir() error {
 	used := slices.IndexFunc(o.mentions, func(m mention) bool {

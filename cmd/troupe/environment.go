@@ -19,8 +19,12 @@ import (
 // settingsOf converts environment variables to settings. given are the names of the flags on the command line.
 //
 // As in etcd, it is an error to give both a variable and its flag, because either could be the one that was meant. The
-// exception is an ETCD_* variable that etcd itself would ignore: the flag then wins, with a warning. An ETCD_* variable
-// for a flag that etcd does not have becomes an optional setting.
+// exception is an ETCD_* variable that etcd itself would ignore: the flag then wins, with a warning.
+//
+// An ETCD_* variable for a flag that only troupe has, or for an obsolete flag, normally becomes an optional setting,
+// which is dropped if it would stop the start. If the flag is read only from TROUPE_* (see addedFlag.troupeOnly), the
+// variable is ignored with a warning. Neither applies to the backup's encryption key if a flag or a TROUPE_* variable
+// sets backup-url.
 func settingsOf(variables []variable, given []string, o *options) (settings []setting) {
 	for _, v := range variables {
 		rules, added := addedFlags[v.flag]

@@ -77,8 +77,9 @@ func classifyTLSKeys(settings []setting, preview *options) {
 	}
 }
 
-// checkOptionalTLS checks that the TLS files can be read on each side (client or peer) that has optional top-level TLS
-// keys. An error at this point lets resolve drop those keys. Later it would stop the start.
+// checkOptionalTLS checks that the TLS files can be read on each side (client or peer) that does not listen with TLS,
+// but has TLS keys at the top level of the configuration file. etcd ignores such keys. An error at this point lets
+// resolve drop them with a warning, whereas a later error would stop the start.
 func (o *options) checkOptionalTLS() error {
 	for _, section := range o.topLevelTLS {
 		c, listens := o.tlsSide(section)

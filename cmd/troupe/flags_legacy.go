@@ -39,7 +39,8 @@ func isOld(name string) bool {
 }
 
 // errWouldBootstrap is part of the error for a setting that would make the member bootstrap a cluster by mistake. It
-// always stops the start: resolve never drops an optional variable or key to get past it.
+// always stops the start: resolve, which otherwise drops a faulty variable or key that etcd would ignore, never does so
+// to get past this error.
 var errWouldBootstrap = errors.New("this member has no data, and would found a cluster of its own")
 
 // checkLegacy warns that the legacy flags are ignored. It returns an error for a legacy flag if ignoring it would make

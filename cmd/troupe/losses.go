@@ -66,9 +66,10 @@ const (
 	admitsAllNames  = " port would admit every name that its CA has signed"
 )
 
-// losses are the cases that checkLosses looks for. Each stops the start, even of a member with data, except the loss of
-// backup-retention. A lost data-dir or initial-cluster-state matters only to a member without data, so checkBootstrap
-// handles those two.
+// losses lists the protective flags that an operator may have written without effect, for example misspelled or in a
+// place that is ignored. checkLosses looks for these cases. Each stops the start, even of a member with data, except
+// the loss of backup-retention. A lost data-dir or initial-cluster-state matters only to a member without data, so
+// checkBootstrap handles those two.
 var losses = []loss{
 	{flagBackupURL, written, func(o *options) bool { return !o.backsUp() }, "there would be no backup"},
 	{flagEncryptTo, written | misspelled, (*options).backsUpPlaintext, "the backup would not be encrypted"},
@@ -154,8 +155,8 @@ var (
 )
 
 // meantFlag returns the flag that a key or a variable seems to be meant for, or "". section is empty for a top-level
-// key or a variable. sure is true if there is no doubt, which can be so only for the backup's URL and key, the TLS
-// checks, data-dir and initial-cluster-state.
+// key or a variable. sure is true if there is no doubt, which can be so only for backup-url, backup-encrypt-to, the TLS
+// flags for CAs, revocation lists and allowed names, data-dir and initial-cluster-state.
 func meantFlag(fs *flag.FlagSet, section, key, value string) (name string, sure bool) {
 	key = strings.ReplaceAll(strings.ToLower(key), "_", "-")
 	section = strings.ToLower(section)
@@ -224,8 +225,9 @@ func (o *options) noteUnknown(fs *flag.FlagSet, origin, name string) string {
 	return meant
 }
 
-// mentionsBeside returns the mentions on the command line, which fs has parsed, and in the environment. It skips
-// variables that may be meant for another program:
+// mentionsBeside returns the flags and environment variables which show that the operator has meant to set data-dir,
+// initial-cluster-state or a protective flag (see losses). They count even if a configuration file overrides them. fs
+// has parsed the command line. mentionsBeside skips variables that may be meant for another program:
 //
 //   - an ETCD_* variable, unless it has exactly its flag's name;
 //   - a variable for the backup's URL, which troupectl reads too;

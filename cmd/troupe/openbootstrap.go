@@ -71,8 +71,8 @@ func (o *options) checkIdlePeerCA() error {
 }
 
 // idlePassword returns the name of a variable with which Bitnami's etcd image would turn authentication on, but which
-// has no effect here. It returns "" if there is none, or if ALLOW_NONE_AUTHENTICATION is set. It also returns "" inside
-// Bitnami's image, where a script turns authentication on after the start.
+// has no effect here. It returns "" if there is none, or if ALLOW_NONE_AUTHENTICATION is yes, true or 1. It also
+// returns "" inside Bitnami's image, where a script turns authentication on after the start.
 func idlePassword(environ []string) (variable string) {
 	for _, entry := range environ {
 		switch key, value, _ := strings.Cut(entry, "="); {

@@ -18,8 +18,9 @@ import (
 // logrotate also sends SIGHUP, at night when nobody is watching, and the file may be half edited then. So the quotas
 // change only if the next start would accept the whole file.
 //
-// An empty file or a misspelled key also sets no quota, and a start only warns of these. So a file without the key
-// removes all quotas only if it causes no new warning.
+// A file may lack the key quota-prefix-bytes by accident, because the file is empty or the key is misspelled. A start
+// only warns of these mistakes. So a file without the key removes all quotas only if it causes no warning that this
+// process did not have at its start.
 type quotaReloader struct {
 	log zerolog.Logger
 	// started are the options with which this process was started.

@@ -34,8 +34,9 @@ func (s setting) group() string {
 // builder makes options from settings. It returns the options even with an error, so that their warnings can be shown.
 type builder func([]setting) (*options, error)
 
-// resolve builds the options from settings. If that fails, it drops the groups of optional settings that cause the
-// failure, and adds a warning for each. It returns an error if dropping does not help.
+// resolve builds the options from settings. If that fails, it drops the optional settings, those that etcd would
+// ignore, that cause the failure. Settings that depend on each other are dropped as a group, with one warning. It
+// returns an error if dropping does not help.
 func resolve(settings []setting, build builder) (*options, error) {
 	all, allErr := build(settings)
 	if allErr == nil || errors.Is(allErr, errWouldBootstrap) { // without the setting, it would bootstrap all the same

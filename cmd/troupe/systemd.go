@@ -25,8 +25,9 @@ const (
 	// running on the same ports. If systemd kept restarting troupe, troupe would take the ports during etcd's next
 	// restart, and serve etcd's clients from different data.
 	exitPortInUse = 78
-	// exitOtherTimeline is for a member whose data belongs to another timeline than its peers' data. It also prevents a
-	// restart, because only an operator can decide which timeline is the right one.
+	// exitOtherTimeline is the exit status of a member whose data has diverged from its peers' data, for example after a
+	// restore from a different backup. It keeps systemd from restarting the member, because only an operator can decide
+	// which data is right.
 	exitOtherTimeline = exitPortInUse
 	// statusTimeout limits the write of a status, so that a busy systemd cannot delay the member. A lost status does no
 	// harm, because the member repeats it.
@@ -102,7 +103,7 @@ func (s systemd) explain(err error) error {
 }
 
 // checkBackupDirs warns of backup directories that the systemd service cannot write to. Such a directory does not stop
-// the start, so its error would otherwise never get the hint from explain.
+// the start, so its error would otherwise never get the hint about the unit's sandboxing that systemd.explain adds.
 func (s systemd) checkBackupDirs(o *options, warn func(error)) {
 	for _, dir := range []string{o.node.Backup.Dir, strings.TrimPrefix(o.node.Archive.URL, "file://")} {
 		if s.socket == "" || !filepath.IsAbs(dir) {
