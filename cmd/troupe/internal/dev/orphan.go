@@ -7,8 +7,9 @@ import (
 	"regexp"
 )
 
-// MemberCommand is the first argument with which the supervisor starts a member process. A program that gets this
-// argument must run ExitWithSupervisor in a goroutine, and treat the remaining arguments as a member's flags.
+// MemberCommand is the first argument with which the supervisor, the process of `troupe dev`, starts a member process.
+// A program that gets this argument must run ExitWithSupervisor in a goroutine, and treat the remaining arguments as a
+// member's flags.
 const MemberCommand = "dev-member"
 
 // ExitWithSupervisor blocks until standard input is closed, and then exits the process. Standard input is a pipe whose

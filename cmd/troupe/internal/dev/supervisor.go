@@ -32,8 +32,9 @@ type supervisor struct {
 }
 
 // Run starts the cluster that c describes, and prints its progress to out until ctx ends. c must have passed Validate.
-// environ is the members' whole environment. A member that exits stays down until this process receives SIGUSR1. No
-// member is running when Run returns.
+// The members' environment is environ plus MemberVariable. A member that exits stays down until this process receives
+// SIGUSR1. Run fails if the cluster does not become ready within startTimeout, or if too few members for a quorum are
+// left before it is ready. No member is running when Run returns.
 func Run(ctx context.Context, c Config, environ []string, out io.Writer) error {
 	if err := c.checkPorts(); err != nil {
 		return err
