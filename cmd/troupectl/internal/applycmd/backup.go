@@ -93,8 +93,9 @@ func (r *run) listBucket(ctx context.Context) (used bool, _ error) {
 }
 
 // inspectBucket checks that the backup's bucket is empty before a bootstrap. It returns a message if the bucket is not
-// empty or cannot be read, and "" otherwise. If the cluster directory has no credentials, because the hosts use their
-// cloud roles, it skips the check. The members also check the bucket before they bootstrap a cluster.
+// empty or cannot be read, and "" otherwise. If the cluster directory, which `troupectl init` has created, has no
+// credentials, because the hosts use their cloud roles, it skips the check. The members also check the bucket before
+// they bootstrap a cluster.
 func (r *run) inspectBucket(ctx context.Context) string {
 	if r.dir.BackupCredentials() == "" {
 		return ""

@@ -22,9 +22,9 @@ type backupEnd struct {
 	onlyOn string
 }
 
-// readBackupEnd finds where the continuous backup ends. If this machine cannot read the backup, it tries the survivors'
-// hosts. That is the usual case for a backup in a directory, which only root and the user troupe can read. cluster is
-// the survivors' cluster ID, or 0 if that is unknown.
+// readBackupEnd finds where the continuous backup ends. If this machine cannot read the backup, it tries the hosts of
+// the survivors, the members that are left after a lost quorum. That is the usual case for a backup in a directory,
+// which only root and the user troupe can read. cluster is the survivors' cluster ID, or 0 if that is unknown.
 func (r *run) readBackupEnd(ctx context.Context, cluster proto.ClusterID, survivors []planner.Host) backupEnd {
 	if r.dir.BackupURL() == "" {
 		return backupEnd{}

@@ -63,8 +63,10 @@ func (r *run) bestStale() (best candidate, _ error) {
 	return best, nil
 }
 
-// continueFromBest finds the best copy of the data among the survivors' files and the stale snapshots, and writes it to
-// recovered.db. It fails with advice if the continuous backup has later writes, or if no copy is intact.
+// continueFromBest finds the best copy of the data after a lost quorum, and writes it to recovered.db, the snapshot
+// that apply then restores. The candidates are the surviving members' files, and the snapshots that apply has saved
+// from those members before it stopped them. continueFromBest fails with advice if the continuous backup has later
+// writes, or if no copy is intact.
 func (r *run) continueFromBest(ctx context.Context, survivors []planner.Host) error {
 	stale, err := r.bestStale()
 	if err != nil {
@@ -99,7 +101,8 @@ func (r *run) continueFromBest(ctx context.Context, survivors []planner.Host) er
 		}
 	}
 	// At an equal revision, the backup may still have later changes to users and leases, which do not raise the revision.
-	// So the backup then wins if data.Rank has compared it with the survivors' files, and has chosen none of those.
+	// So the continuous backup then wins if data.Rank has compared it with the surviving members' files, and has chosen
+	// none of those.
 	backupWins := backup.Backup != nil && (int64(backup.Revision) > best.revision ||
 		int64(backup.Revision) == best.revision && len(dirs) > 0 && ranking.Best.Database == "")
 	switch {
@@ -115,9 +118,10 @@ func (r *run) continueFromBest(ctx context.Context, survivors []planner.Host) er
 	return r.writeRecovered(ctx, best, best == stale)
 }
 
-// fetchCopies copies the survivors' data directories to this machine, and returns the paths of the copies. If a
-// survivor has lost only its database, the stale snapshot is put in the database's place, so that the survivor's WAL
-// can still bring it up to date.
+// fetchCopies copies the data directories of the members that survive a lost quorum to this machine, and returns the
+// paths of the copies. stale is the newest snapshot that was saved from a survivor while it still ran. If a survivor
+// has lost only its database, stale is put in the database's place, so that the survivor's WAL can still bring it up to
+// date.
 func (r *run) fetchCopies(ctx context.Context, survivors []planner.Host, stale candidate) (dirs []string, _ error) {
 	if err := os.RemoveAll(r.recoveryFile("copies")); err != nil {
 		return nil, err

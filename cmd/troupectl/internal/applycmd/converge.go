@@ -36,9 +36,9 @@ type run struct {
 	// chooseUsers has made one. usersChosen is true once chooseUsers has run.
 	sent        struct{ path, digest string }
 	usersChosen bool
-	// unseen is set if --adopt has found revocations that may be incomplete, because a lost copy of the cluster directory
-	// may have issued further certificates for the same names. The run delivers the revocations, and then fails with this
-	// error.
+	// unseen is set by --adopt, which updates an older copy of the directory of `troupectl init` from the hosts, if this
+	// copy's certificate revocations may be incomplete. The newer, lost copy may have issued further certificates for the
+	// same names. The run delivers the revocations, and then fails with this error.
 	unseen error
 	// delivered is when files were last delivered to running members.
 	delivered time.Time

@@ -80,7 +80,8 @@ func (r *run) execute(ctx context.Context, f facts, s planner.Step) error {
 }
 
 // dispensable reports whether the run can go on without the host on which this step has failed with err, for example
-// because the host's disk is read-only. That is so in two cases:
+// because the host's disk is read-only. err must be the failure or the timeout of a command on the host, and one of
+// these cases must apply:
 //
 //   - The step was to deliver files.
 //   - The step was to stop or remove a revoked member, and no new member is waiting for that host. This case does not
@@ -137,8 +138,8 @@ func (r *run) settingsFiles(name string) string {
 }
 
 // prepare gives a host its settings and certificates for a first start. For a new cluster it first writes the bootstrap
-// mark, which is removed once the cluster runs, and it writes troupe.yaml last. So a host that has the cluster's
-// settings without the mark has run before, even if an earlier apply was interrupted.
+// mark, a file in /etc/troupe/apply that is removed once the cluster runs, and it writes troupe.yaml last. So a host
+// that has the cluster's settings without the mark has run before, even if an earlier apply was interrupted.
 func (t task) prepare(ctx context.Context) error {
 	if t.BootstrapSettings.New {
 		if err := t.host.do(ctx, "mark", markBootstrap); err != nil {
@@ -164,8 +165,8 @@ func (t task) shareBackup(ctx context.Context) error {
 	return err
 }
 
-// write passes a new troupe.yaml to the named function of host.bash. That function keeps a copy of the old file if the
-// operator's own settings or comments in it would otherwise be lost.
+// write passes a new troupe.yaml to the named shell function of host.bash, the script that apply runs on the host. That
+// function keeps a copy of the old file if the operator's own settings or comments in it would otherwise be lost.
 func (t task) write(ctx context.Context, function string, config []byte) (string, error) {
 	var suffix string
 	for line := range bytes.Lines(t.host.files[clusterdir.ConfigFile]) {

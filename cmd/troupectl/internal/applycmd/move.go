@@ -34,7 +34,8 @@ func (f facts) listedEndpoints() (endpoints []string) {
 }
 
 // saveSnapshot runs before the first etcd member is stopped for the move to troupe. It checks that no member reports an
-// error and that the members' hashes agree, and then saves a snapshot in the cluster directory.
+// error and that the members' hashes agree, and then saves a snapshot on this machine, in the directory that `troupectl
+// init` has created.
 func (t task) saveSnapshot(ctx context.Context) error {
 	for _, a := range t.cluster.ask(ctx, t.facts.listedEndpoints()) {
 		if problems := a.status.GetErrors(); len(problems) > 0 {

@@ -80,8 +80,8 @@ func (r *run) askFurther(ctx context.Context, responses []response, endpoints []
 	return append(responses, r.cluster.ask(ctx, endpoints)...)
 }
 
-// addMemberEntries adds the cluster's member list and status to f. If a listed member is on a host that the cluster
-// directory lacks, such as a revoked member, that host is read and added too.
+// addMemberEntries adds the cluster's member list and status to f. If a listed member is on a host that is not in the
+// directory of `troupectl init`, such as a member whose certificate was revoked, that host is read and added too.
 func (r *run) addMemberEntries(ctx context.Context, f *facts, responses []response) error {
 	list := best(responses)
 	wanted := len(f.Hosts)
@@ -129,8 +129,8 @@ func (r *run) addMemberEntries(ctx context.Context, f *facts, responses []respon
 
 // endpointOf returns the client URL at which this machine can reach a listed member. That is normally the member's
 // first advertised URL. But a member taken over from etcd may advertise a URL that only its own host can use, such as
-// localhost. For such a member, endpointOf returns the URL that worked for init, also after a restore or after the
-// member was revoked.
+// localhost. For such a member, endpointOf returns the URL that worked for `troupectl init --from-etcd`, also after a
+// restore or after the member was revoked.
 func (r *run) endpointOf(m *pb.Member, address string) string {
 	if etcd, found := r.dir.EtcdHost(address); found && etcd.Settings.Text("name") == m.Name &&
 		slices.Contains(strings.Split(etcd.Settings.Text("advertise-client-urls"), ","), m.ClientURLs[0]) {
@@ -144,8 +144,9 @@ func memberEntryOf(m *pb.Member, leader uint64) planner.MemberEntry {
 		Started: len(m.ClientURLs) > 0, Leader: m.ID == leader}
 }
 
-// adopt implements --adopt. It updates this older copy of the cluster directory with the members, certificates and
-// revocations that a newer, lost copy has delivered to the hosts. It reports whether the directory has changed.
+// adopt implements --adopt. It updates this older copy of the cluster directory, which `troupectl init` has created,
+// with the members, certificates and revocations that a newer, lost copy has delivered to the hosts. It reports whether
+// the directory has changed.
 func (r *run) adopt(f facts) (bool, error) {
 	var found []clusterdir.HostFiles
 	for _, h := range f.Hosts {

@@ -103,7 +103,8 @@ func (r *run) enter(ctx context.Context, etcd runningEtcd, q EtcdQuery, admin *c
 }
 
 // admins returns the sets of credentials to try. If the operator has given no CA or no client certificate, the etcd
-// member's own TLS files are used in their place.
+// member's own TLS files are used in their place. If plain is set, the client URL has no TLS, and only the given user
+// and password are tried.
 func (e runningEtcd) admins(given clusterdir.Admin, plain bool) []clusterdir.Admin {
 	if plain {
 		return []clusterdir.Admin{{User: given.User, Password: given.Password}}

@@ -60,8 +60,9 @@ func (r *run) recoverQuorum(ctx context.Context) error {
 	return r.endRecovery()
 }
 
-// observeEarlierRecovery looks for a recovered.db from an earlier run. If the file exists, it reads the facts as if the
-// file had been passed to --restore. Otherwise it returns empty facts.
+// observeEarlierRecovery looks for recovered.db, the snapshot that an earlier run of --recover has built. If the file
+// exists, it reads the state of the hosts and the cluster as if the file had been passed to --restore. Otherwise it
+// returns empty facts.
 func (r *run) observeEarlierRecovery(ctx context.Context) (facts, error) {
 	info, err := snapshotfile.Verify(ctx, r.recovered(), false, nil)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -77,8 +78,9 @@ func (r *run) observeEarlierRecovery(ctx context.Context) (facts, error) {
 	return r.observe(ctx)
 }
 
-// planRecovery reads the facts, and returns the recovery that they allow. If no member returns a member list, it also
-// reads the other hosts in the survivors' initial-cluster setting, which are the hosts of revoked members.
+// planRecovery reads the state of the hosts and the cluster, and returns which members survive the lost quorum and
+// which are lost. If no member returns a member list, it also reads the other hosts in the survivors' initial-cluster
+// setting, which are the hosts of revoked members.
 func (r *run) planRecovery(ctx context.Context) (facts, planner.Recovery, error) {
 	f, err := r.observe(ctx)
 	if err != nil {

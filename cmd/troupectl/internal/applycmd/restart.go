@@ -40,8 +40,9 @@ func (t task) reload(ctx context.Context) error {
 	return err
 }
 
-// restart changes and restarts a member, and waits until the member is ready. If the member does not become ready,
-// restart puts the previous settings back, and returns an error that ends the run.
+// restart installs the step's package and settings, if any, restarts the member, and waits until the member is ready.
+// If the member does not become ready, restart returns an error that ends the run. Before that, it puts the previous
+// settings back if they have changed. It does not reinstall the previous package.
 func (t task) restart(ctx context.Context) error {
 	before, err := t.change(ctx)
 	if err != nil {

@@ -31,10 +31,10 @@ const (
 )
 
 // finish ends a run that has no step left. It prints "Done" only after it has checked the backup directory, the
-// installations and the members' health.
+// installations and the members' health. With --to-etcd it skips these checks.
 //
-// finish need not check that each member runs the installed binary with troupe.yaml. The planner's facts show any other
-// process, so the planner has already restarted that member or reported a problem.
+// finish need not check that each member runs the installed binary with troupe.yaml. Package planner detects a member
+// that runs any other binary or settings, and has already had that member restarted or has reported a problem.
 func (r *run) finish(ctx context.Context, f facts, last planner.Decision) error {
 	err := errors.Join(r.failure(last), r.dir.SaveRecord(f.Remember(last)))
 	if f.BackupApplied() && !r.toEtcd {
@@ -59,8 +59,8 @@ func (r *run) finish(ctx context.Context, f facts, last planner.Decision) error 
 	return nil
 }
 
-// checkSharing tests that all hosts can write and read the shared backup directory. It does so in every run of apply,
-// because a host may have lost the mount at a reboot.
+// checkSharing tests that all hosts can write and read the shared backup directory. It runs at the end of apply even if
+// no step was needed, because a host may have lost the mount at a reboot.
 func (r *run) checkSharing(ctx context.Context, f facts) error {
 	faults := r.testBackup(ctx, f.Hosts, false)
 	if len(faults) == 0 {
@@ -106,7 +106,8 @@ func installationFaults(h planner.Host, backupDir, found string) (err error) {
 }
 
 // checkMembers polls the members until the checks that apply shares with `troupectl doctor` pass. It returns an error
-// if a check still fails after settleTime, or after recheckTime in a run without steps. It writes no key.
+// if a check still fails after settleTime, or after recheckTime in a run without steps. A shorter --timeout replaces
+// either time. checkMembers writes no key.
 func (r *run) checkMembers(ctx context.Context, f facts) error {
 	failureTime, pendingTime := recheckTime, time.Duration(0)
 	if len(r.report.Done) > 0 {

@@ -39,7 +39,8 @@ func replacesData(w planner.World) bool {
 }
 
 // chooseUsers decides whether the restored cluster gets the snapshot's users or the running cluster's users. It returns
-// an error if the two differ and the operator has not chosen with --users.
+// an error if the two differ and the operator has not chosen with --users. If nothing was chosen and the cluster cannot
+// be read, the snapshot's users apply, normally with a warning.
 func (r *run) chooseUsers(ctx context.Context, f facts) error {
 	begun := f.BegunRestore()
 	choice := cmp.Or(r.users, begun.Users)
