@@ -57,8 +57,9 @@ func (e *Env) OneCluster(ctx context.Context) error {
 	return e.oneCluster(ctx, e.dialTimeout/adminGraceDivisor)
 }
 
-// Admin is like Client, but fails if the endpoints belong to different clusters. Use it for a change to the cluster
-// itself, such as to its members or users, which must not reach the wrong cluster.
+// Admin is like Client, but fails if the endpoints that respond promptly (see adminGraceDivisor) belong to different
+// clusters. Use it for a change to the cluster itself, such as to its members or users, which must not reach the wrong
+// cluster.
 func (e *Env) Admin(ctx context.Context) (*clientv3.Client, error) {
 	return e.checkedClient(ctx, e.dialTimeout/adminGraceDivisor)
 }
