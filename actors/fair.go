@@ -8,21 +8,22 @@ import (
 // Fair returns a mailbox policy that shares an actor fairly among clients. Each sender has a FairQueue, which belongs
 // to a FairClient. The actor gets the next message of the client with the lowest usage, which is the total cost of the
 // messages served so far. Among that client's queues, the queue with the lowest usage goes first too. A queue or client
-// that had no waiting messages resumes at the usage of the one that was served last, so it gains no credit by being
-// idle.
+// that had no waiting messages resumes with at least the usage of the queue or client that was served last, so it gains
+// no credit by being idle.
 //
 // route returns a message's queue and its estimated cost. FairQueue.Charge corrects the estimate later. route runs
 // under the mailbox lock, so it must only compute. It must return the same result each time for the same message.
 //
-// With equal shares alone, a burst from one client among 300 others would get 1/301 of the turns, however long it had
-// waited. So the oldest message goes next once the messages that have overtaken it cost as much as it does. For
+// With equal shares alone, a burst from one client among 300 others would get 1/301 of the actor's work, however long
+// it had waited. So the oldest message goes next once the messages that have overtaken it cost as much as it does. For
 // example, client A has a high usage and queues a1 and a2, and then client B queues b1 and b2. At equal costs, the
 // order is b1, a1, b2, a2. At least half of the work is thus done in arrival order, and a message waits for at most
 // about twice the work that was ahead of it. A message that goes first because of its age adds nothing to the usage.
-// Otherwise one long queue would use up the turns of its client's other queues.
+// Otherwise one long queue would use up the share of its client's other queues.
 //
-// Once the lane has reached the bound b, Tell returns ErrFull to the senders that hold at least an equal share of the
-// waiting messages. At twice the bound, Tell returns ErrFull to all senders.
+// Once the waiting messages have reached the bound b, Tell returns ErrFull to a sender if its client holds at least an
+// equal share of them, and the sender holds at least an equal share of its client's messages. At twice the bound, Tell
+// returns ErrFull to all senders.
 //
 // The policy can reorder only messages that are still in the mailbox. So an actor should use Self.Hold to leave them
 // there until it can serve one.
@@ -34,9 +35,10 @@ func Fair[M any](b Bound, route func(M) (queue *FairQueue[M], cost int64)) Polic
 	return p
 }
 
-// Hold(true) stops the delivery of messages from the Normal lane, which stay in the mailbox until Hold(false). Control
-// messages and ticks still arrive. A hold has no effect on a retiring actor, and ends when the actor restarts. Hold may
-// be called only in the actor's own turn, and the mailbox must have two lanes (see Lanes).
+// Hold(true) stops the delivery of messages from the mailbox's low-priority lane, Normal. They stay in the mailbox
+// until Hold(false). Messages in the Control lane and ticks (see Ref.Tick) still arrive. A hold has no effect after
+// Retire, which makes the actor drain its mailbox and end. A restart of the actor ends the hold. Hold may be called
+// only by the actor itself, and the mailbox must have two lanes (see Lanes).
 func (s Self[M]) Hold(on bool) { s.b.hold(on) }
 
 func (b *box[M]) hold(on bool) {
@@ -80,8 +82,9 @@ type fairLane[M any] struct {
 // mailbox lock guards all fields except charged.
 type account[M any] struct {
 	parent *account[M]
-	// used is the node's usage, and the sibling with the lowest usage is served first. ticket breaks ties in favour of
-	// the sibling that has waited longer. charged sums the corrections from FairQueue.Charge that are not in used yet.
+	// used is the node's usage, the total cost of its served messages. The sibling with the lowest usage is served first.
+	// ticket breaks ties in favour of the sibling that has waited longer. charged sums the corrections from
+	// FairQueue.Charge that are not in used yet.
 	used, ticket int64
 	charged      atomic.Int64
 	// waiting counts the messages at or below this node.
@@ -90,8 +93,8 @@ type account[M any] struct {
 	// but still have an element in fairLane.arrivals.
 	index, taken int
 
-	// children has the child nodes with waiting messages. level is the least usage with which a child enters that heap,
-	// and tickets is the last ticket given to a child.
+	// children is a heap of the child nodes with waiting messages, ordered by usage (used). level is the least usage with
+	// which a child enters that heap. tickets is the last tie-breaking ticket given to a child.
 	children       accountHeap[M]
 	level, tickets int64
 	// messages holds the waiting messages if the node is a queue.
@@ -112,8 +115,8 @@ func (a *account[M]) count(child *account[M]) {
 // least returns the child with the lowest usage, after applying pending corrections at the top of the heap. A refund (a
 // negative Charge) therefore takes effect only when the child reaches the top of the heap, or enters the heap again.
 //
-// A refund never lowers a child's usage below a.level. Otherwise a sender whose messages are mostly cancelled would
-// stay ahead of every newcomer.
+// A refund never lowers a child's usage below a.level, the usage with which a newcomer starts. Otherwise a sender whose
+// messages are mostly cancelled would stay ahead of every newcomer.
 func (a *account[M]) least() *account[M] {
 	for range a.children {
 		first := a.children[0]

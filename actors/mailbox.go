@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// mailbox is the interface through which Ref and Self use an actor's box. box is its only implementation.
+// mailbox is the interface through which Ref and Self use an actor's box, the struct that holds the actor's queues and
+// run state. box is the only implementation.
 //
 // The interface saves compile time. Go compiles all methods of a generic type again in each package that can reach the
 // type through fields and signatures, even unexported ones. Behind an interface, a box is compiled only in the package

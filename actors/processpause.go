@@ -59,11 +59,12 @@ func (s *System) WatchPauses(cpu func() time.Duration, noted func(ProcessPause))
 	}
 }
 
-// skipPauses takes the start time of an actor's running turn, and returns it moved later by the time for which the
-// process has been paused since. Otherwise a turn that a pause has interrupted would be shown as stuck until it ends.
+// skipPauses takes the start time of an actor's running turn (one call of Handle), and returns it moved later by the
+// time for which the whole process has been paused since. Otherwise a turn that a pause has interrupted would be shown
+// as stuck until it ends.
 //
-// An overdue probe counts as a pause too. When the process resumes, a waiting request for a debug page may be served
-// before the probe has recorded the pause.
+// Pauses are detected by a periodic timer, the probe, and a probe that is overdue by pauseMin counts as a pause too.
+// When the process resumes, a waiting request for a debug page may be served before the probe has recorded the pause.
 func (s *System) skipPauses(since int64) int64 {
 	p := &s.pauses
 	p.mu.Lock()
@@ -110,8 +111,9 @@ func (s *System) Pauses() []ProcessPause {
 	return within(slices.Clone(s.pauses.recent), s.clock.Now())
 }
 
-// withoutPauses returns delay minus the pauses of the process that it may include. delay is the length of a wait in a
-// mailbox or of a turn, which ended in the Period that starts at period.
+// withoutPauses returns delay minus the pauses of the process that it may include. delay is how long a message waited
+// in a mailbox, or how long one call of an actor's Handle took. The delay ended in the Period, an interval of the
+// statistics, that starts at period.
 func withoutPauses(delay time.Duration, period time.Time, all []ProcessPause) time.Duration {
 	earliest, latest := period.Add(-delay), period.Add(PeriodLength+pauseProbe)
 	for _, p := range all {

@@ -15,9 +15,10 @@ const ringEntryBytes = 192
 // A producer appends each value once to a Ring, and never waits. Each consumer has a Reader, with one Cursor for each
 // ring that it follows. An entry is freed when every cursor has passed it.
 //
-// A cursor loses its unread entries ("falls off" its ring) if its reader's backlog exceeds the bound per reader, or if
-// the set is full and evicts an entry that the cursor has not read. The cursor then keeps only its position. The
-// consumer reads the source from that position on, and rejoins the ring when it has caught up.
+// A cursor loses its unread entries ("falls off" its ring) if it gets a further entry while its reader's backlog is at
+// the bound per reader, if the set is full and evicts an entry that the cursor has not read, or if Cursor.Drop is
+// called. The cursor then keeps only its position. The consumer reads the source from that position on, and rejoins the
+// ring when it has caught up.
 //
 // V is the type of the values. T is the type of the tag by which a consumer identifies a cursor. One mutex guards the
 // set with its rings, readers and cursors, so all their methods are safe for concurrent use.
@@ -109,9 +110,9 @@ func (s *RingSet[V, T]) unlockAndWake() {
 	}
 }
 
-// Entry is one value in a ring. It covers the positions First to Last of the source, for example a range of revisions.
-// Positions increase from entry to entry. If positions are skipped between two entries, the source has nothing for this
-// ring at those positions.
+// Entry is one value in a Ring. It covers the positions First to Last of the source that the values come from, for
+// example a range of revisions of a database. Positions increase from entry to entry. If positions are skipped between
+// two entries, the source has nothing for this ring at those positions.
 type Entry[V any] struct {
 	Value       V
 	First, Last int64
@@ -165,8 +166,9 @@ func (r *Ring[V, T]) Add(c *Cursor[V, T]) {
 	}
 }
 
-// Skip lets a producer avoid building an entry that nobody would read. If the ring keeps entries for no cursor, Skip
-// advances the ring to the position last and returns true. Otherwise it does nothing and returns false.
+// Skip lets a producer avoid building an entry that nobody would read. If the ring keeps entries for no consumer,
+// because it has none or all are catching up from the source, Skip advances the ring to the position last and returns
+// true. Otherwise it does nothing and returns false.
 func (r *Ring[V, T]) Skip(last int64) bool {
 	r.set.mu.Lock()
 	defer r.set.mu.Unlock()
@@ -194,7 +196,8 @@ func (r *Ring[V, T]) AppendIfFree(e Entry[V]) bool {
 }
 
 // Gap records that the producer has missed the positions first to last. A consumer whose cursor reaches the gap must
-// read those positions from the source, and the cursor counts as behind until then.
+// read those positions from the source, such as a database. From reaching the gap until it has done so, its cursor
+// counts as behind (see Cursor).
 func (r *Ring[V, T]) Gap(first, last int64) {
 	r.append(&ringEntry[V, T]{First: first, Last: last, gap: true})
 }

@@ -17,23 +17,24 @@ const (
 	// longTurnMin.
 	longTurnsKept = 16
 	longTurnMin   = 20 * time.Millisecond
-	// peakBits is how many low bits of a cell in peaks hold the value, which is enough for 12 days in microseconds. The
-	// high bits count how often the ring has wrapped around, which is enough for 300 years.
+	// peakBits is how many low bits of a cell in the ring buffer peaks hold the recorded maximum, which is enough for 12
+	// days in microseconds. The high bits count how often the ring has wrapped around, which is enough for 300 years.
 	peakBits = 40
 	peakMax  = 1<<peakBits - 1
 )
 
-// Period has the maximum queue depth, mailbox wait and turn length among all actors of one kind, during one interval of
-// PeriodLength. A wait or a turn counts for the period in which it ends. A turn that is still running counts for the
-// current period.
+// Period has the maximum queue depth, mailbox wait and length of a turn (one call of Handle) among all actors with the
+// same Spec.Kind, during one interval of PeriodLength. A wait or a turn counts for the period in which it ends. A turn
+// that is still running counts for the current period.
 type Period struct {
 	Start time.Time
 	// Depth is the greatest number of messages in one lane of a mailbox. The backlog of a ring's Reader is included
 	// only in the current period.
 	Depth int
-	// Wait is the longest time that a sampled message spent in a mailbox. Every 64th message is sampled. Once a lane
-	// has had such a sample, the first message that queues up behind a busy actor is sampled too. Lanes that the actor
-	// has muted with Self.Listen are left out, because their messages wait by design.
+	// Wait is the longest time that a sampled message spent in a mailbox. Every 64th message of a lane (one of the
+	// mailbox's queues) is sampled, unless the previous sample is still waiting. Once a lane has had such a sample, the
+	// first message that queues up behind a busy actor is sampled too. Lanes that the actor has muted with Self.Listen are
+	// left out, because their messages wait by design.
 	Wait time.Duration
 	// Turn is the duration of the longest turn, which is one call of an actor's Handle.
 	Turn time.Duration
@@ -106,8 +107,8 @@ func (t *timeline) periods(base time.Time, now int64, present *KindStats) []Peri
 }
 
 // BusyBetween returns a lower bound for how long an actor was handling messages between from and to. The actor is
-// identified by its kind, which must have only one actor. Only the running turn and the last 16 turns that took 20 ms
-// or more are counted.
+// identified by its Spec.Kind, which must have only one actor. Only the running turn (one call of Handle) and the last
+// 16 turns that took 20 ms or more are counted.
 func (s *System) BusyBetween(kind string, from, to time.Time) time.Duration {
 	s.mu.Lock()
 	i := slices.IndexFunc(s.members, func(m member) bool { return m.family().name == kind })
