@@ -112,8 +112,8 @@ func (c *Client) Policy() *Policy {
 }
 
 // Identify returns the user to whom a token belongs. It returns ErrInvalidToken for an invalid token, and
-// ErrOldRevision for a JWT that was issued for an earlier password. While authentication is off, it returns the
-// anonymous identity for every token.
+// ErrOldRevision for a JWT whose user has got another password, or was deleted, since troupe issued the JWT. While
+// authentication is off, it returns the anonymous identity for every token.
 //
 // Identify blocks only for a simple token whose login entry this member has not applied yet. It then calls
 // Config.CatchUp, and returns any error from that call.

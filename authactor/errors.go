@@ -37,8 +37,8 @@ var (
 	ErrRootUserMissing = errors.New("authactor: root user does not exist")
 	// ErrRootRoleMissing means that authentication cannot be enabled, because the user root lacks the role root.
 	ErrRootRoleMissing = errors.New("authactor: root user does not have root role")
-	// ErrInvalidManagement is returned for a change that would lock root out, for a permission on an empty key range,
-	// and for a user or role name that is too long.
+	// ErrInvalidManagement is returned for a change that would lock root out, for a permission on an empty key range, for
+	// a user or role name that is too long, and for an entry that holds no known auth request.
 	ErrInvalidManagement = errors.New("authactor: invalid auth management")
 )
 

@@ -45,7 +45,8 @@ func passwordID(p *Policy, user string) string {
 }
 
 // outlivesPassword reports whether the token's user has got another password, or was deleted, since the token was
-// issued.
+// issued. It compares the token's password ID, a fingerprint of the password hash, with the current one. For a token
+// without an ID, such as a token from etcd, it returns false.
 //
 // A JWT with an old auth revision cannot access keys, but root can still use it for other calls, so that a script can
 // make two auth changes with one token. Without this check, a token for root's old password could therefore set the

@@ -54,8 +54,9 @@ func (n *Needs) notePut(key []byte, lease int64) {
 	}
 }
 
-// widened returns a copy of n in which a missing permission on one of the leasedKeys is replaced by a permission on
-// that key's prefix, up to and including the last slash.
+// widened returns a copy of n in which a missing permission on a key that is named after its lease (leasedKeys) is
+// replaced by a permission on that key's prefix, up to and including the last slash. The client's next attempt would
+// use another lease, and so another key.
 func (n *Needs) widened() Needs {
 	wide := Needs{Root: n.Root, More: n.More}
 	for _, r := range n.Ranges {

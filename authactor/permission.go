@@ -124,9 +124,10 @@ func (g *grants) allow(kind authpb.Permission_Type, key, end []byte) bool {
 	return permitted
 }
 
-// roleSearchesMax is how many searches one permission check makes in the indexes of single roles before it switches to
-// a merged index of all the user's roles. Without the switch, a range or a lease whose keys are spread over 500 roles
-// would search each of those roles 500 times.
+// roleSearchesMax is the number of searches in the indexes of single roles after which one permission check switches to
+// a merged index of all the user's roles. The switch happens between two key lookups, so the first lookup still
+// searches every role. Without the switch, a range or a lease whose keys are spread over 500 roles would search each of
+// those roles 500 times.
 const roleSearchesMax = 16
 
 // grantSearch looks up keys in a user's permissions during one permission check.

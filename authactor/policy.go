@@ -22,8 +22,9 @@ const (
 )
 
 // Policy holds the users, roles and permissions as of one applied raft index. It is immutable: Apply returns a new
-// Policy, which shares all unchanged records with the old one. Only one goroutine may call Apply. All other methods are
-// safe for concurrent use. The permission checks treat a nil *Policy as authentication being off.
+// Policy, which shares all unchanged records with the old one. Apply is not safe for concurrent use, and CheckEffect
+// calls Apply. All other methods are safe for concurrent use. The permission checks treat a nil *Policy as
+// authentication being off.
 type Policy struct {
 	enabled  bool
 	revision uint64

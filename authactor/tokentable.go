@@ -17,7 +17,8 @@ const (
 // tokenTable maps the raft index of a login entry to its simple token. All methods except len require simpleTokens.mu.
 //
 // A Go map keeps its memory when entries are deleted, so a map that has lost a quarter of its entries is replaced by a
-// smaller copy. The table is split into many maps (shards), so that each copy takes little time and memory.
+// smaller copy, unless it never held shardPeakMin entries. The table is split into many maps (shards), so that each
+// copy takes little time and memory.
 type tokenTable struct {
 	shards [tokenShards]tokenShard
 	count  atomic.Int64
