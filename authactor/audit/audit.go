@@ -47,7 +47,8 @@ type Config struct {
 }
 
 // message is what the audit actor receives. Usually it is an encoded record. With flush set, it marks the end of a
-// mergeInterval. The zero value only wakes the actor.
+// mergeInterval, and makes the actor write one summary line for each caller that has caused too many records. The zero
+// value only wakes the actor.
 type message struct {
 	line line
 	// brief is a short form of the record. It is set only if the record may be merged with others; see merge.go.

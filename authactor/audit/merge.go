@@ -13,7 +13,7 @@ import (
 // such record for forgetAfter.
 //
 // A caller is identified by the kind of record, the user and the host. Keys, operations and connections are left out,
-// because a client could vary them to get more allowances.
+// because a client could vary them to get more allowances. Beyond callersMax, all further callers share one allowance.
 const (
 	// allowanceBytes holds about 80 typical lines.
 	allowanceBytes = 16 << 10
@@ -31,16 +31,18 @@ type caller struct {
 type allowance struct {
 	left     int
 	lastSeen time.Time
-	// merged is the last of the records that were counted instead of written, with their number in Count. It is nil if
-	// there was no such record since the last flush.
+	// merged is the last of the caller's records that were only counted and not written, because the caller had used up
+	// its byte allowance. Its Count is the number of those records. It is nil if there was no such record since the last
+	// flush.
 	merged *recordJSON
 }
 
 // merger has the allowance of each caller. Only the audit actor uses it, so it needs no lock.
 type merger map[caller]*allowance
 
-// briefOf returns a short form of r for merging. The short form has only the first target, whose key and range end are
-// cut to textBytesMax. It keeps no reference to r.
+// briefOf returns a short form of r, for the summary line that replaces the records of a caller that causes too many.
+// The short form has only the first target, whose key and range end are cut to textBytesMax. It keeps no reference to
+// r.
 func briefOf(r *Record) *recordJSON {
 	short := *r
 	short.Targets = nil
@@ -58,8 +60,9 @@ func briefOf(r *Record) *recordJSON {
 	return j
 }
 
-// admit charges a record to its caller's allowance, and returns the line to write at once. It returns nil if the
-// allowance is used up, so that the record is only counted until the next flush.
+// admit charges a record to its caller's allowance of log bytes, and returns the line to write at once. It returns nil
+// if the allowance is used up, so that the record is only counted until the next flush. A caller's first record is
+// always written, in its brief form if the full line exceeds the allowance.
 func (m merger) admit(now time.Time, full line, brief *recordJSON) line {
 	host, _, _ := net.SplitHostPort(brief.Remote) // empty for a Unix socket
 	who := caller{brief.Kind, brief.User, host}
