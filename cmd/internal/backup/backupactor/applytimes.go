@@ -29,16 +29,18 @@ type applyTimes struct {
 // A period ends in two cases:
 //
 //   - The wall clock steps by stepMin or more.
-//   - The member applies an entry more than continuous.ClockTolerance after it began its last successful quorum check.
-//     For example, m1 is confirmed to be up to date at 12:00:00, is then cut off, and applies entry 8 at 12:00:30. That
-//     entry may have been committed 30 s earlier, so it belongs to a new period.
+//   - The member applies an entry, or completes a quorum check (a linearizable read), more than
+//     continuous.ClockTolerance after it began the period's last successful quorum check. For example, m1 is confirmed
+//     to be up to date at 12:00:00, is then cut off, and applies entry 8 at 12:00:30. That entry may have been
+//     committed 30 s earlier, so it belongs to a new period.
 type period struct {
 	// after is the index of the previous period's last entry.
 	after proto.Index
 	// offset is how far the wall clock is ahead of the monotonic one.
 	offset time.Duration
-	// since and confirmed are the period's first and last restore points at which a quorum check showed that the member
-	// was up to date. Both are zero before the first such check.
+	// since and confirmed are this period's first and last restore points (applied index, revision and time) at which a
+	// quorum check, which is a linearizable read, showed that the member was up to date. Both are zero before the first
+	// such check.
 	since, confirmed continuous.RestorePoint
 	// asked is when the quorum check for confirmed began. All entries after confirmed were committed after this time.
 	asked time.Time
@@ -54,7 +56,8 @@ func (p *period) wall(m continuous.RestorePoint) continuous.RestorePoint {
 }
 
 // vouches reports whether the period's entry at index is known to have been applied within continuous.ClockTolerance of
-// its commit. That holds for the entries after the period's first successful quorum check.
+// its commit. That holds for the entries after the period's first successful quorum check, a linearizable read that
+// shows the member to be up to date.
 func (p *period) vouches(index proto.Index) bool {
 	return !p.since.Time.IsZero() && index > p.since.Index
 }
@@ -77,9 +80,10 @@ func (t *applyTimes) setClock(now time.Time, offset time.Duration) {
 	}
 }
 
-// beginPeriod begins a new period. The new period replaces the current one if that has no entries, or if periodsMax is
-// reached. In the second case it inherits the replaced period's entries. Those entries precede the new period's first
-// quorum check, so their times are not trusted (see vouches).
+// beginPeriod begins a new period, which is a stretch of time whose entries have consistent apply times. The new period
+// replaces the current one if that has no entries, or if periodsMax is reached. In the second case it inherits the
+// replaced period's entries. Those entries precede the first check with a quorum that the member is up to date in the
+// new period, so their times are not trusted (see vouches).
 func (t *applyTimes) beginPeriod(offset time.Duration) {
 	p := &period{after: t.last().Index, offset: offset}
 	if n := len(t.periods); n == periodsMax || n > 0 && t.present().after == p.after {
@@ -107,7 +111,7 @@ func (t *applyTimes) add(m continuous.RestorePoint) {
 //
 // The check does not count if it took longer than continuous.ClockTolerance. Nor does it count if the wall clock
 // stepped during the check. Such a step may mean that the machine was suspended, and the monotonic clock does not count
-// that time.
+// that time. A result with a lower index than the last recorded one is ignored too.
 func (t *applyTimes) confirm(asked time.Time, at continuous.RestorePoint) {
 	t.add(at)
 	if at.Time.Sub(asked) > continuous.ClockTolerance || asked.Before(t.stepped) {
@@ -126,9 +130,9 @@ func (t *applyTimes) confirm(asked time.Time, at continuous.RestorePoint) {
 	}
 }
 
-// addMark appends m to the marks. If m and the last mark fall into the same interval of 2^coarseness milliseconds, m
-// replaces that mark instead, unless it is the only one. When marksMax is reached, addMark doubles the interval and
-// thins out all marks.
+// addMark appends m to the marks, each of which records when the member had applied a raft index. If m and the last
+// mark fall into the same interval of 2^coarseness milliseconds, m replaces that mark instead, unless it is the only
+// one. When marksMax is reached, addMark doubles the interval and thins out all marks.
 func (t *applyTimes) addMark(m continuous.RestorePoint) {
 	if n := len(t.marks); n > 1 && t.last().Time.UnixMilli()>>t.coarseness == m.Time.UnixMilli()>>t.coarseness {
 		t.marks[n-1] = m
@@ -145,8 +149,8 @@ func (t *applyTimes) addMark(m continuous.RestorePoint) {
 	}
 }
 
-// trim drops the marks and periods that are not needed once the backup contains the entries up to index through. It
-// keeps the last mark at or before that index, and all later marks.
+// trim drops the marks (recorded apply times) and the periods (ranges of marks) that are not needed once the backup
+// contains the entries up to index through. It keeps the last mark at or before that index, and all later marks.
 func (t *applyTimes) trim(through proto.Index) {
 	t.marks = slices.Delete(t.marks, 0, max(0, countThrough(t.marks, through)-1))
 	if len(t.marks) < marksMax/4 {
@@ -167,8 +171,8 @@ func (t *applyTimes) periodOf(index proto.Index) (p *period, through proto.Index
 	return t.present(), t.last().Index
 }
 
-// appliedAt returns when the member applied the entry at index. known is false if the marks do not cover the entry, or
-// if the member may have applied it long after its commit.
+// appliedAt returns when the member applied the entry at index. known is false if the recorded apply times (t.marks) do
+// not cover the entry, or if the member may have applied it long after its commit.
 func (t *applyTimes) appliedAt(index proto.Index) (at time.Time, known bool) {
 	i := countThrough(t.marks, index-1)
 	if index == 0 || i == len(t.marks) || i == 0 && t.marks[0].Index != index {

@@ -126,8 +126,9 @@ func (c *core) completeBase() bool {
 	}
 	c.emit(disarm{chainTimer})
 	if head.Segment.Run != nil {
-		// Record the chain's elapsed time as of completion. A value from when the database was copied could be ahead of
-		// the elapsed time that the current head's writer has counted.
+		// Record the chain's elapsed time, which is how long members have been writing it, as of the base backup's
+		// completion. A value from when the database was copied could be ahead of the count of the member that wrote the
+		// chain's last segment.
 		pass.base.header.Base.ElapsedMillis = max(1, c.elapsed().Milliseconds())
 	}
 	pass.head = head
@@ -151,9 +152,9 @@ func (c *core) onBaseUploaded(m baseUploaded) {
 	}
 	switch err := cmp.Or(b.givenUp, m.err); {
 	case err != nil && b.givenUp == nil && !b.copying && !continuous.Unusable(err):
-		// The upload of the last object has failed, but the request may still take effect. A completed base backup
-		// without its parts would count as corruption, so the parts stay for now. Pruning deletes them if the last
-		// object has not arrived after lateArrivalMax.
+		// The upload of the last object, which marks the base backup as complete, has failed, but the request may still take
+		// effect. A completed base backup without its parts would count as corruption, so the parts stay for now. Pruning
+		// deletes them if the last object has not arrived after lateArrivalMax.
 		c.seen.age(unanswered+b.id, c.now)
 		c.schedule.lateUntil = c.now.Add(lateArrivalMax)
 		c.schedule.nextPrune = time.Time{} // allow pruning at once, because the parts may have filled the object store
@@ -186,8 +187,9 @@ func (c *core) verifyBase(fault error) {
 		// fault.
 		c.giveUpChain(fault)
 	case fault != nil && len(pass.chain.Spans) > 0 && !c.schedule.keptPartial:
-		// Keep this base backup, because it can restore at least its own restore point. Later base backups with the
-		// same problem are discarded, so that retries do not fill the object store.
+		// The end of the chain cannot be restored from this base backup. Keep it anyway, because it can restore at least the
+		// state that it contains. Later base backups with the same problem are discarded, so that retries do not fill the
+		// object store.
 		c.schedule.keptPartial = true
 		pass.fail("take a base", fault)
 		c.prune()

@@ -7,9 +7,10 @@ import (
 	"troupe/cmd/internal/backup/continuous"
 )
 
-// chainRef identifies a chain that this member has joined, by its name and its series ID. The data directory lists
-// these chains, oldest first. The list is needed after a gap, when the WAL no longer reaches back to an old chain.
-// Nothing else then distinguishes that chain from a chain of another cluster with the same cluster ID.
+// chainRef identifies a chain (an unbroken sequence of backed-up log segments) that this member has joined. It has the
+// chain's name and its series ID, a random ID that a chain inherits from its predecessor. The data directory lists
+// these chains, oldest first. The list is needed once the WAL no longer reaches back to an old chain. Nothing else then
+// distinguishes that chain from a chain of another cluster with the same cluster ID.
 type chainRef struct{ chain, series string }
 
 func refOf(h *continuous.Header) chainRef { return chainRef{h.Chain(), h.Series} }

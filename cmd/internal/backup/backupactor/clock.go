@@ -2,9 +2,9 @@ package backupactor
 
 import "time"
 
-// clock provides monotonic time and wall time separately. All times in the core are monotonic: they are the wall time
-// at the actor's start, plus the time that has elapsed since. Wall times appear only in object headers and in the
-// status.
+// clock provides monotonic time and wall time separately. The type core measures timeouts and ages in monotonic time,
+// which is the wall time at the actor's start, plus the time that has elapsed since. It uses wall times for what is
+// stored or shown, such as object headers, and for comparisons with stored times.
 type clock struct {
 	read  func() time.Time
 	start time.Time

@@ -24,8 +24,9 @@ const (
 	notRetained
 )
 
-// compare starts to check that the chain that ends with segment h holds this member's timeline, and that the WAL can
-// continue the chain. The result goes to the handler of the current state, as the message compared.
+// compare starts to check that the chain that ends with segment h holds the log of this member's own cluster, and that
+// the WAL can continue the chain. The result goes to the handler of the current state (searching or standby), as the
+// message compared.
 //
 // A cluster that is bootstrapped again with the same flags has the same cluster ID, and soon the same indexes and
 // terms. If it continued the old cluster's chain, a restore would mix the two clusters. But request IDs differ between
@@ -43,9 +44,9 @@ func (c *core) compare(h *continuous.Header) {
 	}
 }
 
-// caughtUp continues the comparison of round.candidate with the WAL. It is called once the member has applied the
-// candidate's last entry, or all entries that its cluster has committed. err is set if the wait for those entries
-// failed.
+// caughtUp continues the comparison of round.candidate, the last log segment of a backup chain, with the WAL. It is
+// called once the member has applied the candidate's last entry, or all entries that its cluster has committed. err is
+// set if the wait for those entries failed.
 func (c *core) caughtUp(err error) {
 	switch s := c.round.candidate.Segment; {
 	case err != nil:

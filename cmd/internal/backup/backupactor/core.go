@@ -46,7 +46,8 @@ type core struct {
 	drafted *period
 
 	// bootstrap is how the data directory was created, for example empty or by a restore, or "" if that is unknown.
-	// origins has the origin of each series whose headers the member has read, by series ID.
+	// origins records how each series (a succession of backup chains) began, by series ID, for the series whose headers
+	// the member has read.
 	bootstrap   continuous.OriginKind
 	origins     map[string]continuous.Origin
 	otherChains otherChains
@@ -95,8 +96,9 @@ type builtSegment struct {
 	period   *period
 }
 
-// round is the work of one flush. It is a sequence of jobs with which the member either reads up to the end of its
-// chain, or appends a segment to the chain.
+// round is one cycle of the backup's work, which normally runs once in each flush interval. It is a sequence of jobs
+// with which the member searches for its chain of log segments, reads up to the end of that chain, or appends a segment
+// to it.
 type round struct {
 	// marks is a copy of applyTimes.marks from when the round began. The round backs up the entries up to the last of
 	// these restore points.
@@ -188,8 +190,9 @@ func (c *core) onTimer(t timer) {
 	}
 }
 
-// armFlush sets the timer for the next round. It counts the interval from when the previous flush was due, and not from
-// now, so that delays do not add up.
+// armFlush sets the timer for the next round, the periodic cycle that uploads or follows log segments. It counts the
+// flush interval from when the previous round was due, so that delays do not add up. If the next round would be due
+// already, it counts from now.
 func (c *core) armFlush() {
 	c.nextFlush = c.nextFlush.Add(c.cfg.FlushInterval)
 	if !c.nextFlush.After(c.now) {
@@ -233,8 +236,9 @@ func (c *core) beginRound() {
 	}
 }
 
-// continueRound handles the result of a round's job. It handles the results that are common to all states itself, and
-// passes the others to the handler of the current state.
+// continueRound handles the result of a job of the current round, the periodic cycle that uploads or follows log
+// segments. It handles the results that are common to all states (searching, standby and writing) itself, and passes
+// the others to the handler of the current state.
 func (c *core) continueRound(m message) {
 	switch m := m.(type) {
 	case caughtUp:

@@ -5,8 +5,8 @@
 // chain is one unbroken sequence of segments with its base backups, and its last segment is the head. A restore point
 // is the cluster's state after one entry. Package continuous defines the other terms.
 //
-// The actor keeps no entries in memory. It records when each entry was applied, and later reads the entry from the WAL.
-// So nothing else in the member waits for the object store.
+// The actor keeps no entries in memory, apart from the segment that it is building or uploading. It records when each
+// entry was applied, and later reads the entry from the WAL. So nothing else in the member waits for the object store.
 //
 // A pure core makes all decisions. It asks for I/O in the form of jobs, and gets each job's result as one message.
 // protocol.go lists the messages, the jobs and the other effects, and testdata has transcripts of the core.
@@ -20,14 +20,17 @@
 //	from       to         when
 //	searching  standby    the WAL matches the end of a chain
 //	searching  writing    the member has begun a chain, or finds its own segment at the end of a chain
-//	standby    writing    the chain has stopped growing, and the member has created the next segment
+//	standby    writing    a takeover is due (see takeoverDue), and the member has created the next segment
 //	writing    standby    another member has created the next segment first, or this member stops
 //	either     searching  the WAL lacks or contradicts the chain's entries, or a segment is corrupt
 //	either     searching  the object store has lost the head
 //	either     searching  a member without encryption keys finds that the chain is encrypted
+//	either     searching  another cluster has become the owner of the backup
+//	standby    searching  the object store has lost its conditional writes
 //
-// Members coordinate only through the object store: the member that creates segment N+1 is the writer. When the actor
-// stops, it runs rounds for at most a second, until the chain holds all applied entries.
+// The object store decides which member writes: the member that creates segment N+1 is the writer. If the object store
+// has no conditional writes, each member writes its own chain. When the actor stops, it runs rounds for at most a
+// second, until the chain holds all applied entries.
 //
 // # Runs
 //
@@ -35,10 +38,11 @@
 // timestamps may jump or be late. For that purpose segments are grouped into runs, within which the timestamps are
 // consistent.
 //
-// A segment continues the head's run only if this process wrote the head, and did so in the same period. A period is a
-// time in which the wall clock did not step and the member kept up with the cluster. So a restart, a takeover, a step
-// of the wall clock and a lost quorum each begin a new run. An outage of the object store does not, because the member
-// keeps recording apply times. applytimes.go tracks the periods, and nextRun in runs.go builds a run's header.
+// A segment continues the head's run only if this process wrote the head, and did so in the same period and with the
+// same encryption keys. A period is a time in which the wall clock did not step and the member kept up with the
+// cluster. So a restart, a takeover, a step of the wall clock and a lost quorum each begin a new run. An outage of the
+// object store does not, because the member keeps recording apply times. applytimes.go tracks the periods, and nextRun
+// in runs.go builds a run's header.
 //
 // # Maintenance
 //
@@ -58,12 +62,13 @@
 //     segment. The reason is that an earlier request may still arrive.
 //   - A member joins or begins a chain only after the backup records the member's cluster as an owner.
 //   - Before and after a member adds a segment, it checks that the object store holds the head.
-//   - A member joins or takes over a chain only if the chain's last segment continues the segment before it, or a base
-//     backup refers to that last segment.
-//   - A member records a chain in its data directory before it adds a further segment to that chain.
+//   - A member joins or takes over a chain only if the chain's last segment is its first, continues the segment before
+//     it, or is referred to by a base backup.
+//   - A member records a chain in its data directory before it adds a further segment to that chain. If that write
+//     fails, the member logs the error and continues.
 //   - The last object of a base backup is stored only after the chain has reached the base backup's index. If that
 //     upload fails, the parts are kept for as long as the request may still arrive.
-//   - A base backup is read back in full before the older objects that it replaces are deleted.
+//   - A base backup is read back in full before the older base backups that it replaces are deleted.
 //   - The newest base backup of an earlier chain is deleted only once the current chain can be restored from the same
 //     object store.
 //   - After a job is cancelled, the next job starts only when the cancelled job has ended, so that jobs that are

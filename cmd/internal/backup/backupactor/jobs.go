@@ -209,8 +209,9 @@ func (w *worker) follow(ctx context.Context, after *continuous.Header) (m follow
 		return m
 	}
 	// Another volume may have been mounted at the backup's URL while the headers were read. They may then come from an
-	// upload that landed on that volume, which lacks the earlier segments and may be unmounted again by now. So check
-	// that the object store has both the segment after and the last segment that was read.
+	// upload that landed on that volume, which lacks the earlier segments and may be unmounted again by now. So check that
+	// the object store has both the segment from which the reading began (the parameter after) and the last segment that
+	// was read.
 	for _, h := range []*continuous.Header{after, m.headers[len(m.headers)-1]} {
 		if err := w.backup.Holds(ctx, h); err != nil {
 			return followed{outcome: outcome{err}, exchanged: errors.Is(err, continuous.ErrForeign)}
@@ -333,8 +334,8 @@ func (w *worker) uploadBase(ctx context.Context, j uploadBase, database *databas
 
 // completeBase stores the last object of a base backup. Before and after the upload, it checks that the object store
 // has the segment that the base backup refers to. If that segment is missing or different, the object store has been
-// replaced, and completeBase fails so that the core discards the base backup. Otherwise the base backup would stay in
-// the wrong object store, and count as corruption there.
+// replaced or the segment deleted, and completeBase fails so that the core discards the base backup. Otherwise the base
+// backup would stay in the wrong object store, and count as corruption there.
 func (w *worker) completeBase(ctx context.Context, object continuous.Object) error {
 	b := object.Header.Base
 	segment := &continuous.Header{Name: continuous.SegmentName(object.Header.Chain(), b.Segment),

@@ -52,9 +52,10 @@ func (c *core) keysAfter() uint64 {
 	return 0
 }
 
-// keysError returns an error if this member is a standby, and the chain's writer uses other encryption keys. This
-// member then takes no base backup. Otherwise each of the two members would keep taking a new base backup with its own
-// keys.
+// keysError returns an error if this member is a standby, and the member that writes the backup uses other encryption
+// keys. This member then takes no base backup. Otherwise each of the two members would keep taking a new base backup
+// with its own keys. There is no error if the writer has stopped, if it runs version 0.2, which records no keys, or if
+// the difference is temporary (see awaitsWriterKeys).
 func (c *core) keysError() error {
 	h := c.last.head
 	if h == nil || c.state != standby || h.Segment.Run == nil || h.Segment.Final || c.hasOwnKeys(h) ||
@@ -66,15 +67,15 @@ func (c *core) keysError() error {
 }
 
 // replacesPlainWriter reports whether this member has encryption keys, while the chain's writer writes plaintext. This
-// member then takes over at once. The other member stops writing for good, because it never adds plaintext to an
-// encrypted chain.
+// member then takes over without the usual takeoverDelay. The other member stops writing for good, because it never
+// adds plaintext to an encrypted chain.
 func (c *core) replacesPlainWriter() bool {
 	return len(c.keys.ids) > 0 && c.chain.head.Segment.Run != nil && !encrypted(c.chain.head)
 }
 
 // refusePlaintext is called when a member without encryption keys finds an encrypted chain that may hold its cluster's
-// data. The member must not store that data in plaintext. So it leaves its current chain, fails the round, and does not
-// search again for refusalPause.
+// data. The member must not store that data in plaintext. So it leaves its current chain, and ends the current round of
+// backup work with an error. It does not search for a chain again for refusalPause, unless it gets keys in that time.
 func (c *core) refusePlaintext(chain string) {
 	c.search.refusal = fmt.Errorf("chain %s is encrypted, but %w", chain, errUnencrypted)
 	c.search.refusedUntil = c.now.Add(c.cfg.refusalPause())
@@ -90,7 +91,8 @@ func (c *core) refusePlaintext(chain string) {
 // Suppose that m1 and m2 have --backup-encrypt-to, and m3 lacks the flag by mistake. m3 must not store the data in
 // plaintext. It refuses to write once it sees an encrypted chain, but an empty object store has no such chain. So m3
 // first gives m1 and m2 time to begin one. The wait is unnecessary once all members have published their settings,
-// because m3 would then use the keys of m1 and m2.
+// because m3 would then use the keys of m1 and m2. Nor does m3 wait if it is the only member, or if it has already
+// found a plaintext chain of its cluster.
 func (c *core) waitsForEncryptedChain() bool {
 	s := &c.search
 	if len(c.keys.ids) > 0 || c.alone || s.metPlaintext || c.policy.AllPublished {

@@ -56,9 +56,10 @@ func (c *core) noteLatest(err error) {
 	c.schedule.latest = err
 }
 
-// scheduleLatestCheck brings the next maintenance pass forward if checkLatest has failed. The delay begins at one flush
-// interval, and doubles with each failure. The failure is often temporary: if members write separate series of chains,
-// they need a few flushes to detect that those series hold the same timeline.
+// scheduleLatestCheck brings the next maintenance pass forward if checkLatest has found that a restore of the latest
+// state would fail or be ambiguous. The delay begins at one flush interval, and doubles with each failure, up to
+// maintenanceInterval. The failure is often temporary: if members write separate chains, they need a few flushes to
+// detect that those chains are from the same cluster.
 func (c *core) scheduleLatestCheck() {
 	s := &c.schedule
 	if s.latest == nil {

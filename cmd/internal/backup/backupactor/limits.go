@@ -7,8 +7,9 @@ import (
 )
 
 const (
-	// inboxMessages is the capacity of the actor's mailbox. It is enough for one second of applied messages from the
-	// busiest MVCC store. If an applied message does not fit, the timestamps of some entries only become less exact.
+	// inboxMessages is the capacity of the actor's mailbox. It is enough for one second of the messages (type applied)
+	// with which the busiest MVCC store reports its applied index. If such a message does not fit, the timestamps of some
+	// entries only become less exact.
 	inboxMessages = 16384
 	messageBytes  = 64
 	// marksMax limits applyTimes.marks to 2.5 MB while the object store is unreachable. At the limit, marks are merged,
@@ -29,8 +30,9 @@ const (
 	// takeoverTimeoutMin is the lower limit of takeoverTimeout. A member that cannot compare a chain with its WAL waits
 	// at least this long for another member to continue the chain.
 	takeoverTimeoutMin = 5 * time.Second
-	// headStartMax bounds how long a new member without encryption keys waits before it begins a chain in an empty
-	// object store. The wait lets members that have keys begin an encrypted chain first.
+	// headStartMax bounds how long a member of a newly bootstrapped or restored cluster waits before it begins a backup
+	// chain in an empty object store, if the member has no encryption keys. The wait lets members that have keys begin an
+	// encrypted chain first. At a later start, or after a failure, the wait is three flush intervals instead.
 	headStartMax = 3 * time.Second
 	// chainsMax bounds how many chains a member keeps in its chain list, and how many chains it compares with its WAL.
 	chainsMax = 64
@@ -73,12 +75,15 @@ const (
 	logInterval = time.Minute
 )
 
-// takeoverDelay is how long a chain must have had no new segment before a standby takes over as its writer. A standby
-// checks the chain once in each flush interval, so the backup lags by at most three flush intervals during a takeover.
+// takeoverDelay is how long a chain must have had no new segment, while applied entries wait to be backed up, before a
+// standby takes over as its writer. The wait is longer in an idle cluster, and is skipped in some cases, such as a
+// clean stop of the writer; see takeoverDue. A standby checks the chain once in each flush interval, so the backup lags
+// by at most three flush intervals during a takeover.
 func (c Settings) takeoverDelay() time.Duration { return c.FlushInterval * 3 / 2 }
 
-// confirmInterval is the time between two quorum checks (see confirmQuorum). It is much shorter than
-// continuous.ClockTolerance, so that an election can delay a check without making the times of entries untrusted.
+// confirmInterval is the time between two quorum checks, the linearizable reads with which a member verifies that it is
+// up to date (see confirmQuorum). It is much shorter than continuous.ClockTolerance, so that an election can delay a
+// check without making the times of entries untrusted.
 func (c Settings) confirmInterval() time.Duration { return min(time.Second, c.FlushInterval) }
 
 // takeoverTimeout returns a time that is long enough for a standby to take over a chain whose writer has stopped.

@@ -13,7 +13,8 @@ import (
 // backup if one is due, and prunes expired objects.
 type maintenance struct {
 	// head, joined and writing record the member's state when the pass began: the last segment of its chain, the chains
-	// that it had joined, and whether it was the writer. head can be nil only if pruneOnly is set.
+	// that it had joined, and whether it was the writer. head is updated when the pass completes a base backup. It can be
+	// nil only if pruneOnly is set.
 	head    *continuous.Header
 	joined  []chainRef
 	writing bool
@@ -28,8 +29,8 @@ type maintenance struct {
 	// running is the pass's current job. It is nil while a base backup waits for the chain's segments to reach its
 	// index.
 	running job
-	// abandoned is set when the pass is cancelled, because the member has left the chain, changes its encryption keys
-	// or stops. The pass then ends as soon as its running job does, and reports no result.
+	// abandoned is set when this maintenance pass is cancelled, because the member has left its backup chain, changes its
+	// encryption keys or stops. The pass then ends as soon as its running job does, and reports no result.
 	abandoned bool
 
 	// chain describes the end of the member's chain, and is nil until the pass has listed the chain. newest is the base
@@ -120,9 +121,9 @@ func (c *core) abandonMaintenance(cause error) {
 	c.releaseCopy()
 }
 
-// onChainChecked handles the listing of the member's chain, which a pass makes at its start and again after it has
-// uploaded a base backup. It decides whether the chain is restorable by the same rule as a restore does
-// (continuous.Timeline.Latest), and starts the pass's next step.
+// onChainChecked handles the listing of the member's chain, which a maintenance pass (the periodic check, base backup
+// and pruning) makes at its start and again after it has uploaded a base backup. It decides whether the chain is
+// restorable by the same rule as a restore does (continuous.Timeline.Latest), and starts the pass's next step.
 func (c *core) onChainChecked(m chainChecked) {
 	pass, s := c.maintenance, &c.schedule
 	pass.chain = nil

@@ -16,7 +16,8 @@ func (c *core) recordOrigin() {
 	}
 }
 
-// adoptOrigin changes the member's recorded origin from Empty to Running when the member joins a series of chains that
+// adoptOrigin changes the member's origin, its record of how the cluster began, from Empty (bootstrapped without data)
+// to Running (start not seen). It does so when the member joins a series, which is a succession of backup chains, that
 // began in an already running cluster. The member may later begin a new chain of that series, in an object store that
 // lacks the old chains. With the origin Empty, that chain would look like the backup of another, newly bootstrapped
 // cluster.
@@ -37,8 +38,9 @@ func (c *core) firstOrigin(series string, at continuous.RestorePoint) *continuou
 	return &origin
 }
 
-// nextOrigin returns the origin to record in the next segment. It is the origin of the current series, with
-// SameTimeline updated from this member's comparisons of other series with its WAL.
+// nextOrigin returns the origin to record in the next segment. The origin describes how the current series, a
+// succession of backup chains, began. Its field SameTimeline lists other series from the same cluster, and is updated
+// from this member's comparisons of those series with its WAL.
 func (c *core) nextOrigin() *continuous.Origin {
 	origin, sameTimeline := c.origins[c.chain.head.Series], map[string]bool{}
 	for _, series := range origin.SameTimeline {

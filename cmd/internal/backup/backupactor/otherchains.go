@@ -10,12 +10,13 @@ import (
 
 // otherChains tracks the other chains in the object store that have this cluster's ID.
 //
-// If the object store has no conditional writes, m1 and m2 each write their own series of chains. A restore could not
-// tell those two series from the backups of two clusters with the same ID. So if m1 finds the last entries of m2's
-// series in its own WAL, m1 lists that series in continuous.Origin.SameTimeline of its segments.
+// If the object store has no conditional writes, m1 and m2 each write their own series, which is a succession of
+// chains. A restore could not tell those two series from the backups of two clusters with the same ID. So if m1 finds
+// the last entries of m2's series in its own WAL, m1 lists that series in continuous.Origin.SameTimeline of its
+// segments.
 //
 // A member checks the other chains soon after it has joined its own chain, and then at growing intervals. The check is
-// part of a round, because only one job at a time can read the WAL.
+// part of a round, the cycle that also builds segments, because only one job at a time can read the WAL.
 type otherChains struct {
 	next  time.Time
 	pause time.Duration
@@ -44,8 +45,9 @@ func (c *core) checkOtherChains() {
 }
 
 // onOtherChainsRead takes the last segments of the cluster's other chains, and starts to compare them with the WAL. Of
-// each series it compares only the segment with the highest index, because an earlier segment may date from before two
-// clusters diverged.
+// each series (succession of chains) it compares only the segment with the highest index, because an earlier segment
+// may date from before two clusters diverged. It skips the member's own series, and a segment whose entries the member
+// has not all applied.
 //
 // If the chains could not be read, the round continues with its usual work, which reports a failing object store.
 func (c *core) onOtherChainsRead(m otherChainsRead) {

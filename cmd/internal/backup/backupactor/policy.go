@@ -63,8 +63,8 @@ func (k *keyChooser) choose(p Policy) keyring {
 // Any applied entry can change the encryption keys, and no entry after such a change may be encrypted to the old keys.
 // Two rules ensure that:
 //
-//   - A round backs up only the entries that were applied before it began. So it can use the keys from its beginning
-//     throughout.
+//   - A round, which is one cycle of uploading a log segment, backs up only the entries that were applied before it
+//     began. So it can use the keys from its beginning throughout.
 //   - A chain's first segment and a base backup contain entries that were applied after the round began. So they are
 //     abandoned if the keys have changed in the meantime.
 
@@ -83,7 +83,7 @@ func (c *core) adoptKeys() {
 
 // awaitsWriterKeys reports whether the keys of the chain's writer differ from this member's only temporarily. Members
 // that have agreed on their keys all switch at the same raft entry. So the difference is temporary if this member has
-// yet to switch, or if head ends before the index at which this member switched.
+// yet to switch, or if head, the writer's last segment, ends before the index at which this member switched.
 func (c *core) awaitsWriterKeys(head *continuous.Header) bool {
 	return c.policy.KeysAgreed && (c.keysOutdated() || head.Segment.Last < c.keysSince)
 }

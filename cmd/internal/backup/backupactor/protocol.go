@@ -56,8 +56,9 @@ const (
 	stopTimer timer = "stop"
 )
 
-// message is an input of the core. All messages share one mailbox lane and so stay in order. A round therefore covers
-// every applied message that was sent before the message that began the round.
+// message is an input of core, the actor's state machine. All messages share one queue and so stay in order. So a
+// round, which is one cycle of backup work, covers every report of applied entries (type applied) that was queued
+// before the message that began the round.
 type message interface{ actors.Sized }
 
 // Messages from the shell (the type actor), the Client and the timers.
@@ -160,9 +161,9 @@ type (
 		names []string
 	}
 
-	// readHead reads the header of a chain's last segment (the head), and the chain's origin. The result's head is nil
-	// if the chain has no segment. The error is a continuous.ObjectError if the head is unusable, so that no member may
-	// append to the chain.
+	// readHead reads the header of a chain's last segment (the head), and the chain's continuous.Origin, which records how
+	// the cluster began. The result's head is nil if the chain has no segment. The error is a continuous.ObjectError if
+	// the head is unusable, so that no member may append to the chain.
 	readHead struct{ chain string }
 	headRead struct {
 		outcome
@@ -170,8 +171,9 @@ type (
 		origin continuous.Origin
 	}
 
-	// readOtherChains reads the last segment's header in each of the cluster's chains, except the chain named except.
-	// keyless is set for a member without encryption keys, and makes the job stop at the first encrypted chain.
+	// readOtherChains reads the last segment's header in each of the cluster's chains, except the chain named except, and
+	// in at most chainsMax chains. keyless is set for a member without encryption keys, and makes the job stop at the
+	// first encrypted chain.
 	readOtherChains struct {
 		except string
 		// maybeRestored makes the job also look for encrypted chains of other clusters. This cluster may have been
@@ -289,9 +291,9 @@ type (
 		listing listing
 	}
 
-	// copyDatabase opens a snapshot of the database for a base backup, and checks the snapshot. It also generates the
-	// base backup's ID, which contains the wall time wall. The shell keeps the snapshot open until the core emits the
-	// effect releaseCopy.
+	// copyDatabase opens a snapshot of the database for a base backup, and checks the snapshot. It also generates the base
+	// backup's ID, which contains the wall time wall. The actor keeps the snapshot open until its state machine, core,
+	// emits the effect releaseCopy.
 	copyDatabase   struct{ wall time.Time }
 	databaseCopied struct {
 		outcome

@@ -33,9 +33,10 @@ func (c *core) baseAge(base *continuous.Header, elapsed time.Duration) time.Dura
 // baseAges returns a lower bound for the age of each base backup in t.Bases. No base backup gets a lower age than a
 // later one.
 //
-// The elapsed times that base backups record can decrease. A member that joins an idle chain resumes the count from the
-// chain's last segment, which may be much older than the chain's last base backup. So each base backup is aged by the
-// highest elapsed time that it or an earlier base backup has recorded.
+// Each base backup records the chain's elapsed time, which is how long members have been writing the chain. Those
+// records can decrease. A member that joins an idle chain resumes the count from the chain's last segment, which may be
+// much older than the chain's last base backup. So each base backup is aged by the highest elapsed time that it or an
+// earlier base backup has recorded.
 func (c *core) baseAges(t *continuous.Tail, elapsed time.Duration) []time.Duration {
 	ages := make([]time.Duration, len(t.Bases))
 	var highest time.Duration
@@ -86,8 +87,9 @@ func (c *core) planPruning(t *continuous.Tail, elapsed time.Duration) continuous
 }
 
 // prune starts the pruning step of a maintenance pass. The current chain is normally pruned only by its writer. Another
-// member prunes it too if its last round failed or it has attempted a base backup, because the object store may be
-// full. Every member then prunes the chains that it has left.
+// member prunes it too if its last round (one cycle of uploading or following segments) failed, or if it has attempted
+// a base backup, because the object store may be full. Every member then prunes the earlier chains that it wrote or
+// followed.
 func (c *core) prune() {
 	if pass := c.maintenance; pass.chain != nil && (pass.writing || pass.pruneOnly || pass.base != nil) {
 		c.runPruning(c.planPruning(pass.chain, c.elapsedIn(pass.chain)))
@@ -174,8 +176,9 @@ func (c *core) pruneOldChains(chains []*continuous.Tail) {
 				Successor: pass.newest})
 			continue
 		}
-		// Another member may still be appending to the old chain. So this member's own clock adds only the time for
-		// which the chain's last object and elapsed time have stayed unchanged.
+		// Another member may still be appending to the old chain. Ages are measured by the chain's elapsed time, which is how
+		// long members have been writing it. So add to that only the time for which this member has seen no change in the
+		// chain's last object and elapsed time.
 		still := c.seen.age(t.Last().Checksum+t.Elapsed().String(), c.now)
 		plans = append(plans, c.planPruning(t, t.Elapsed()+still))
 	}
@@ -199,9 +202,10 @@ func (c *core) laterBaseAge(last proto.Index) time.Duration {
 	return 0
 }
 
-// elapsedIn returns the elapsed time of the member's current chain, which t describes. If the listed objects record a
-// higher elapsed time than the member's own count, it first advances that count. The member's count can be lower
-// because it restarts from zero after segments of version 0.2, which record no elapsed time.
+// elapsedIn returns the elapsed time of the member's current chain, which is how long members have been writing it. t
+// describes that chain. If the listed objects record a higher elapsed time than the member's own count, it first
+// advances that count. The member's count can be lower because it restarts from zero after segments of version 0.2,
+// which record no elapsed time.
 func (c *core) elapsedIn(t *continuous.Tail) time.Duration {
 	if ahead := t.Elapsed() - c.elapsed(); ahead > 0 {
 		c.headClock.zero = c.headClock.zero.Add(-ahead)

@@ -11,8 +11,9 @@ import (
 )
 
 // pruneAndLog executes a pruning plan, and logs the objects that were really deleted. Those can be fewer than planned,
-// because nothing is deleted if plan.Proof is missing, and because the job may end early. The job writes the log line
-// itself instead of leaving that to the core, because a stopping member does not wait for the job's result.
+// because nothing is deleted if plan.Proof, an object that identifies the object store, is missing or changed, and
+// because the job may end early. The job writes the log line itself instead of leaving that to the core, because a
+// stopping member does not wait for the job's result.
 func (w *worker) pruneAndLog(ctx context.Context, plan continuous.Pruning, retention time.Duration) error {
 	d := &deletions{Store: w.backup.Store}
 	err := continuous.Backup{Store: d}.Prune(ctx, plan)

@@ -26,8 +26,10 @@ func (c *core) onBaseRequested() {
 	c.beginRound()
 }
 
-// refuseRequests runs after each round, and fails the waiting Client.TakeBase calls if no base backup is possible. That
-// is the case if the round has failed, or if the chain's writer uses other encryption keys than this member.
+// refuseRequests runs after each round (one cycle of uploading or following segments), and fails the waiting
+// Client.TakeBase calls if no base backup is possible. That is the case if the round has failed, or if the chain's
+// writer uses other encryption keys than this member. Other keys do not count if that writer has stopped, or if the
+// difference is temporary (see awaitsWriterKeys).
 func (c *core) refuseRequests() {
 	switch {
 	case c.last.err != nil:

@@ -30,8 +30,8 @@ type headClock struct {
 	zero time.Time
 }
 
-// step returns how far this member's wall clock is known to be ahead of the wall clock of the head's writer. offset is
-// how far this member's wall clock is ahead of its monotonic clock.
+// step returns how far this member's wall clock is known to be ahead of the wall clock of the process that wrote the
+// chain's last segment. offset is how far this member's wall clock is ahead of its monotonic clock.
 //
 // Only bounds for the difference are known. step returns the value between them that is nearest to zero, so that
 // uncertainty never looks like a wrong clock. For example, bounds of 58 s and 61 s give 58 s, and bounds of -1 s and
@@ -44,8 +44,8 @@ func (h headClock) step(offset time.Duration) time.Duration {
 // entries. An entry's timestamp in the backup is the time at which it was applied. Only regular quorum checks show that
 // this time is close to the time of the commit.
 //
-// The check has its own timer, and is not part of a round. In a round, a hanging object store would delay the check,
-// and correct timestamps would then count as untrusted.
+// The check has its own timer, and is not part of a round, the sequence of jobs that uploads a segment. In a round, a
+// hanging object store would delay the check, and correct timestamps would then count as untrusted.
 func (c *core) confirmQuorum() {
 	if c.confirming || c.stop != notStopping {
 		return
@@ -93,8 +93,9 @@ func (c *core) advance(h *continuous.Header) {
 //
 //   - T is after this member applied entry N.
 //   - T is before this member read the header.
-//   - T is before this member applied entry N+1. This bound is used only if N is at or after the run's Since, because a
-//     writer that lagged may not have had N+1 yet although it was committed.
+//   - T is before this member applied entry N+1. This bound is used only if N is at or after the segment's Run.Since,
+//     the point from which the writer was up to date. A writer that lagged may not have had N+1 yet although it was
+//     committed.
 //
 // For example, m1 records that entry 7 was the latest at 12:00:00. By its own clock, m2 applied entry 7 at 12:00:58 and
 // entry 8 at 12:01:01. So m2's clock is between 58 s and 61 s ahead of m1's.
@@ -125,11 +126,12 @@ func (c *core) headTime() time.Time {
 // elapsed returns the chain's elapsed time, which is a lower bound for how long members have been writing the chain.
 func (c *core) elapsed() time.Duration { return c.now.Sub(c.headClock.zero) }
 
-// nextRestorePoints returns the period (see applyTimes) of the next segment, and the restore points from which the
-// segment's entries get their timestamps. The restore points have wall times.
+// nextRestorePoints returns the next segment's period, which is a stretch of time with consistent apply times (see
+// applyTimes), and the restore points from which the segment's entries get their timestamps. The restore points have
+// wall times.
 //
-// A segment belongs to one run, so it must not span two periods. For example, if entries 11 to 30 are waiting and the
-// wall clock stepped after entry 20, the segment ends with entry 20.
+// A segment's timestamps must be consistent, so it must not span two periods. For example, if entries 11 to 30 are
+// waiting and the wall clock stepped after entry 20, the segment ends with entry 20.
 //
 // A segment without entries records that nothing has changed up to a certain time. A member that is cut off from the
 // cluster cannot know that. So such a segment ends only at a restore point that a quorum check has confirmed.
@@ -152,9 +154,10 @@ func (c *core) nextRestorePoints() (*period, []continuous.RestorePoint) {
 	return p, points
 }
 
-// nextRun returns the RunHeader for the next segment. p is the segment's period, and first is its first restore point.
-// The segment continues the head's run if this process wrote the head in the same period and with the same encryption
-// keys. Otherwise the segment begins a new run.
+// nextRun returns the RunHeader for the next segment. A run is a range of segments with consistent timestamps. p is the
+// segment's period, a stretch of time without a clock step or a lag, and first is its first restore point. The segment
+// continues the run of the head, the chain's last segment, if this process wrote the head in the same period and with
+// the same encryption keys. Otherwise the segment begins a new run.
 //
 // The hard part is RunHeader.Since, the restore point after which a restore by time trusts the run's timestamps. If
 // Since is too early, a restore trusts entries that got their timestamp long after their commit. If Since is too late,
@@ -177,36 +180,41 @@ func (c *core) nextRun(p *period, first continuous.RestorePoint) *continuous.Run
 	run.RetentionMillis = c.retentionRecord()
 	switch since := p.wall(p.since); {
 	case !run.Since.Time.IsZero() || since.Time.IsZero():
-		// Since needs no change. Either the run already has one, or no quorum check has succeeded in this period yet,
-		// so that none of the run's timestamps can be trusted.
+		// Since, the restore point after which the run's timestamps are trusted, needs no change. Either the run already has
+		// one, or no quorum has confirmed in this period that the member is up to date, so that none of the run's timestamps
+		// can be trusted.
 	case c.times.marks[0].Index > max(before.Last, since.Index):
-		// The chain has become shorter. For example, it had reached entry 150, so this member dropped the apply times
-		// of the entries before 150. Entries 101 to 149 now get the time of entry 150, which is too late to be trusted.
+		// The chain has become shorter. For example, it ends with entry 100 but had reached entry 150, so this member dropped
+		// the apply times of the entries before 150. Entries 101 to 149 get the time of entry 150, which is too late to be
+		// trusted.
 		run.Since = first
 	case since.Index > before.Last || since.Index == before.Last && before.End.Index < before.Last:
-		// This member's first quorum check succeeded after the head's last entry, for example at entry 120 after a
-		// restart. The member may have applied entries 101 to 120 long after their commit. This case also covers a
-		// first check at exactly entry 100, if the head has no restore point for entry 100.
+		// A quorum first confirmed that this member is up to date after the chain's last entry. For example, the chain ends
+		// with entry 100, and the check succeeded at entry 120 after a restart. The member may have applied entries 101 to
+		// 120 long after their commit. This case also covers a first check at exactly entry 100, if the chain's last segment
+		// records no revision and time (End) for entry 100.
 		run.Since = since
 	case before.End.Index == before.Last:
-		// This member has kept up with the cluster since entry 100 or earlier. So Since is the head's End, converted to
-		// this member's clock. The conversion is inexact, so the time is clamped between the first quorum check and the
-		// segment's first restore point.
+		// This member has kept up with the cluster since the chain's last entry or earlier. So timestamps are trusted from
+		// the restore point at which the chain's last segment ends (its End), converted to this member's clock. The
+		// conversion is inexact, so the time is clamped between the first quorum check and the segment's first restore point.
 		run.Since = before.End
 		run.Since.Time = latest(since.Time, before.End.Time.Add(time.Duration(run.StepMillis)*time.Millisecond))
 		if run.Since.Time.After(first.Time) {
 			run.Since.Time = first.Time
 		}
 	default:
-		// This member has kept up with the cluster, but the head has no restore point for its last entry: for example,
-		// its End is at entry 90 and not at entry 100. So Since is the new segment's first restore point.
+		// This member has kept up with the cluster, but the chain's last segment records no revision and time for its last
+		// entry: for example, the segment's End is at entry 90, and its last entry is 100. So timestamps are trusted only
+		// from the new segment's first restore point.
 		run.Since = first
 	}
 	return &run
 }
 
-// firstRun returns the RunHeader for a chain's first segment, and starts the chain's elapsed time at 0. end is the
-// restore point at which the segment ends, which a quorum has confirmed.
+// firstRun returns the RunHeader for a chain's first segment, and starts the count of how long members have been
+// writing the chain at 0. end is the restore point at which the segment ends, just after the member has committed a
+// request through a quorum.
 func (c *core) firstRun(p *period, end continuous.RestorePoint) *continuous.RunHeader {
 	run := &continuous.RunHeader{First: 1, FlushMillis: c.cfg.FlushInterval.Milliseconds(),
 		RetentionMillis: c.retentionRecord()}

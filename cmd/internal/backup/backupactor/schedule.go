@@ -47,8 +47,9 @@ type schedule struct {
 	parts    int
 }
 
-// scheduleMaintenance runs after each round. If a maintenance pass is running, it tries to complete a base backup that
-// waits for the chain. Otherwise it begins a pass if one is due.
+// scheduleMaintenance runs after each round, which is one cycle of uploading or following segments. If a maintenance
+// pass (check, base backup and pruning) is running, it tries to complete a base backup that waits for the chain's
+// segments to reach its raft index. Otherwise it begins a pass if one is due.
 func (c *core) scheduleMaintenance() {
 	if c.maintenance != nil {
 		c.completeBase()
@@ -89,7 +90,8 @@ func (c *core) baseDue(base, head *continuous.Header) bool {
 
 // takesBase decides whether the maintenance pass takes a base backup after it has checked the chain. The writer takes a
 // due base backup at once, and any member takes a requested one at once. A standby takes a due base backup only after
-// baseDelay, so that the writer can take it first.
+// baseDelay, so that the writer can take it first. No base backup is taken if the pass only prunes, if the chain's last
+// segment has other encryption keys than the member, or if the member has no keys and the chain is encrypted.
 func (c *core) takesBase() bool {
 	pass, s, parts := c.maintenance, &c.schedule, 0
 	plaintext := len(c.keys.ids) == 0 && (pass.chain.Encrypted || encrypted(pass.chain.Head))

@@ -32,9 +32,9 @@ type search struct {
 	// each round fails with this error, and does not search again.
 	refusal      error
 	refusedUntil time.Time
-	// metPlaintext is set once a member without encryption keys has found a plaintext chain of its cluster, and is
-	// cleared when it finds an encrypted chain. While the flag is unset, such a member begins no chain before
-	// headStartUntil; see waitsForEncryptedChain.
+	// metPlaintext is set once a member without encryption keys has found a plaintext chain of its cluster, and is cleared
+	// when it finds an encrypted chain. While the flag is unset, such a member may have to wait until headStartUntil
+	// before it begins a chain, so that members with keys can begin an encrypted one; see waitsForEncryptedChain.
 	metPlaintext   bool
 	headStartUntil time.Time
 
@@ -154,7 +154,8 @@ func (c *core) onListed(m chainsListed) {
 }
 
 // tryNextChain reads the last segment of the next older chain. If no chain is left to try, the member begins a new
-// chain.
+// chain. A member without encryption keys may wait or refuse instead, so that it does not store an encrypted cluster's
+// data in plaintext.
 //
 // If some chain could not be compared with the WAL, the member first waits for takeoverTimeout. In that time, another
 // member that still has the missing entries may continue the chain, or upload a segment that this member can compare.
@@ -297,7 +298,8 @@ func (c *core) leave(reason string) {
 }
 
 // lose abandons the member's chain because objects that the member had seen are missing or changed in the object store.
-// Unlike leave, it fails the round, so the search for a chain waits for the next round.
+// Unlike leave, it ends the current round of backup work with an error, so the search for a chain normally waits for
+// the next flush interval.
 func (c *core) lose(err error) {
 	c.emit(note{kind: noteLost, chain: c.chain.head.Chain(), err: err})
 	c.search.gap = err.Error()

@@ -8,8 +8,9 @@ import (
 	"troupe/proto/backuphealth"
 )
 
-// standby handles the messages of a round while another member is the writer. It reads the headers of the segments that
-// the writer has added. If the chain stops growing, this member writes the next segment itself.
+// standby handles the messages of a round, the work of one flush interval, while another member writes the backup
+// chain. It reads the headers of the segments that the writer has added. If the chain stops growing, this member writes
+// the next segment itself.
 func (c *core) standby(m message) {
 	switch m := m.(type) {
 	case roundBegan:

@@ -9,8 +9,9 @@ import (
 
 // publish recomputes the backup's status, and emits it if it has changed.
 //
-// If the member has left its chain because of a gap, it stops checking that chain, so the status has Restorable false.
-// The status still reports the old chain's newest restore point, whose age keeps growing.
+// If the member has left its chain because the chain cannot be continued, for example after the WAL has dropped the
+// next entries, it stops checking that chain, so the status has Restorable false. The status still reports the old
+// chain's newest restore point, whose age keeps growing.
 func (c *core) publish() {
 	s, keysErr := c.status, c.keysError()
 	if keysErr != nil && !c.keysDiffer {
@@ -31,7 +32,8 @@ func (c *core) publish() {
 			newest, s.asOf = p.confirmed, p.confirmed.Time // no entry was committed after the head
 		}
 		// A standby may find a base backup before it has read the segments that lead up to it. Report the base backup's
-		// revision then, because the keys may open no earlier base backup from which to restore the head.
+		// revision then, because this member's keys may decrypt no earlier base backup from which to restore the last segment
+		// that it has read.
 		if at := c.schedule.base.Base.At; at.Index > newest.Index {
 			newest = at
 		}

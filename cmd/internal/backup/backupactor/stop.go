@@ -3,7 +3,7 @@ package backupactor
 import "troupe/actors"
 
 // stopStage is the progress of the actor's shutdown. It is separate from the state (searching, standby or writing),
-// because the final rounds run in that state like any other round.
+// because the final rounds, which upload the remaining entries, run in that state like any other round of backup work.
 type stopStage uint8
 
 const (
@@ -14,8 +14,8 @@ const (
 	stopped
 )
 
-// beginStop cancels the maintenance pass and begins a final round to upload the remaining entries. It skips that round
-// if the member has no chain or the last round failed.
+// beginStop cancels the maintenance pass and begins a final round, the sequence of jobs that uploads the remaining
+// entries. It skips that round if the member has no backup chain, or if the previous round failed.
 func (c *core) beginStop() {
 	c.stop = stopping
 	c.emit(disarm{flushTimer})
@@ -27,8 +27,9 @@ func (c *core) beginStop() {
 	c.continueStop(false)
 }
 
-// continueStop begins another final round, unless the upload is complete, the member has no chain, or the last round
-// failed. Entries that remain are backed up by another member, or by this member after its next start.
+// continueStop begins another round of uploading during the shutdown, unless the upload is complete, the member has no
+// chain, or the last round failed. Entries that remain are backed up by another member, or by this member after its
+// next start.
 func (c *core) continueStop(complete bool) {
 	if complete || c.last.head == nil || c.last.err != nil {
 		c.endStop()

@@ -19,7 +19,8 @@ import (
 // also gone if somebody deletes old objects.
 //
 // So each member remembers which entries it has seen to be restorable. While some of those are missing, the member
-// reports the backup as incomplete, and keeps writing. The report ends in three cases:
+// reports the backup as incomplete, and keeps writing. As long as the member uses the same backup for the same cluster,
+// the report ends in three cases:
 //
 //   - The missing entries are restorable again.
 //   - The retention would have deleted them by now.
@@ -59,16 +60,18 @@ type memory struct {
 type past struct {
 	memory
 	vanished []stretch
-	// uncheckedSince is when the member read a segment in which another member had recorded a loss. It is zero if there is
-	// no such segment, or once the member has listed its chains to check for that loss itself.
+	// uncheckedSince is when the member read a segment in which another member had recorded a loss, which means that
+	// restore points have vanished from the backup. It is zero if there is no such segment, or once the member has listed
+	// its chains to check for that loss itself.
 	uncheckedSince time.Time
 	// saving is set while a saveMemory job runs. unsaved is set if the memory has changed since that job began.
 	saving, unsaved bool
 }
 
-// chainsToList returns the chains that the next check must list in full, or nil if no full listing is due. A listing is
-// due at once after a base backup, because a loss may have been the reason for that base backup. It is also due at once
-// if another member has recorded a loss that this member has not checked.
+// chainsToList returns the chains that the next check must list in full, or nil if no full listing is due. Full
+// listings are periodic, and detect a loss: restore points that have vanished from the backup. A listing is due at once
+// after a base backup, because a loss may have been the reason for that base backup. It is also due at once if another
+// member has recorded a loss that this member has not checked.
 func (c *core) chainsToList() []chainRef {
 	if c.maintenance.base == nil && c.past.uncheckedSince.IsZero() && c.now.Before(c.schedule.nextListing) {
 		return nil
@@ -170,11 +173,12 @@ func (c *core) mayBePruned(s stretch) bool {
 	return retention > 0 && c.now.Add(c.wallOffset).Sub(s.Until) >= retention-continuous.ClockTolerance
 }
 
-// subtract returns the parts of the stretches that none of the spans covers.
+// subtract returns the parts of the stretches, which are ranges of raft entries, that none of the spans covers. A span
+// is a range that can be restored from the backup.
 //
-// A part that precedes a span gets the time of the span's first restore point as its Until. This matches pruning, which
-// keeps the last base backup that is older than the retention: it deletes what precedes a span only once the span's
-// first base backup is that old.
+// A part that precedes a span gets the time of the span's first restore point as its Until, the time from which its age
+// is counted. This matches pruning, which keeps the last base backup that is older than the retention: it deletes what
+// precedes a span only once the span's first base backup is that old.
 func subtract(stretches []stretch, spans []continuous.Span) []stretch {
 	for _, span := range spans {
 		var rest []stretch
@@ -223,8 +227,9 @@ func (c *core) loss() *continuous.Loss {
 	return nil
 }
 
-// noteRecordedLoss is called before the segment next becomes the head. If next records a loss that is new to this
-// member, noteRecordedLoss schedules a full listing of the member's chains at once.
+// noteRecordedLoss is called before the segment next becomes the member's last known segment. If next records that
+// restore points have vanished from the backup, and that is new to this member, noteRecordedLoss schedules a full
+// listing of the member's chains at once.
 func (c *core) noteRecordedLoss(next *continuous.Header) {
 	isNews := next.Segment.Loss != nil && (c.chain.head == nil || c.chain.head.Segment.Loss == nil)
 	if isNews && len(c.past.vanished) == 0 {
@@ -244,8 +249,9 @@ func (c *core) lossChanged() bool {
 // may be a new member, which never saw the restore points that have vanished.
 func (c *core) writerMissesLoss() bool { return len(c.past.vanished) > 0 && c.lossChanged() }
 
-// scheduleVanishedCheck brings the next maintenance pass forward while a loss is known or suspected. The member then
-// notices soon if another member has taken a requested base backup, and stops reporting the loss.
+// scheduleVanishedCheck brings the next maintenance pass forward while restore points are known or suspected to have
+// vanished from the backup. An operator accepts such a loss by requesting a base backup. The member then notices soon
+// if another member has taken one, and stops reporting the loss.
 func (c *core) scheduleVanishedCheck() {
 	suspected := len(c.past.vanished) > 0 || !c.past.uncheckedSince.IsZero()
 	if next := c.now.Add(c.cfg.vanishedPause()); suspected && next.Before(c.schedule.next) {
@@ -274,8 +280,9 @@ func (c *core) onMemorySaved(err error) {
 	}
 }
 
-// readMemory reads Config.MemoryFile. It returns an empty memory if the file is about another cluster or object store.
-// It does the same if the file is unreadable, because the backup must continue without it.
+// readMemory reads Config.MemoryFile, the member's record of the entries that it has seen to be restorable. It returns
+// an empty record if the file is about another cluster or object store. It does the same if the file is unreadable,
+// because the backup must continue without it.
 func (w *worker) readMemory() memory {
 	empty := memory{Backup: fmt.Sprint(w.cfg.Cluster, " ", w.cfg.Store), Server: w.cfg.Server}
 	if w.cfg.MemoryFile == nil {

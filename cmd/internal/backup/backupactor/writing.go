@@ -34,7 +34,8 @@ func (c *core) onHeadChecked(err error) {
 }
 
 // appendSegment builds the next segment if one is due: for example, if there are new entries, or if it is time for an
-// idle cluster's empty segment. Otherwise it only checks the head.
+// idle cluster's empty segment. Otherwise it only calls checkHead, which checks that the object store still has the
+// chain's last segment.
 func (c *core) appendSegment() {
 	if !c.segmentDue() {
 		c.checkHead()
@@ -62,7 +63,7 @@ func (c *core) checkHead() {
 	c.emit(run{c.headCheck()})
 }
 
-// headCheck returns the job that checks that the object store holds the head segment.
+// headCheck returns the job that checks that the object store holds the head, which is the chain's last segment.
 //
 // If an upload is retried after another volume was mounted, the same segment can end up in two object stores. Finding
 // the head then does not prove that this is the right object store. So the job also checks that the head continues the
@@ -126,7 +127,7 @@ func (c *core) onNotExclusive() {
 }
 
 // onUploaded handles the result of uploading the pending segment. If an object with the segment's name exists already,
-// the next round reads that object. It may be from this member's own earlier attempt.
+// the member reads that object in its next round of backup work. It may be from this member's own earlier attempt.
 func (c *core) onUploaded(err error) {
 	object, inChain := c.chain.pending, c.chain.head != nil
 	if errors.Is(err, objectstore.ErrExists) {
