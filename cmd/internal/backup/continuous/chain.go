@@ -273,9 +273,9 @@ func (a Backup) addBase(ctx context.Context, c *Chain, base *Header) error {
 		span.Last, span.lastIndex = last.Segment.Number, max(b.At.Index, last.Segment.Last)
 		span.reach(last.Segment.End)
 	}
-	// A segment is missing if the chain has no head, if the head lies beyond a hole, or if the head ends before the base
-	// backup. Pruning never deletes a chain's last segment, and a base backup is completed only after a segment has
-	// reached its index.
+	// A segment is missing if the chain has no head (last readable segment), if the segment numbers have a hole between
+	// the base backup and the head, or if the head ends before the base backup. Pruning never deletes a chain's last
+	// segment, and a base backup is completed only after a segment has reached its index.
 	if fault == nil && (c.Head == nil || end < c.Head.Segment.Number || c.Head.Segment.Last < b.At.Index) {
 		fault = &ObjectError{SegmentName(c.Name, end+1), ErrMissing}
 	}
@@ -294,8 +294,9 @@ func (s *Span) reach(m RestorePoint) {
 const unreadableMax = 100
 
 // lastReadable searches the segments with after < number <= last backwards. It returns the first one that has a valid
-// header of the chain's series and is not misdirected (see misdirected.go), or nil. If the search has skipped unusable
-// segments, fault is the error of the lowest of them.
+// header with the chain's series ID, and that was not meant for another object store (see misdirected.go). It returns
+// nil if there is none among the last unreadableMax segments. If the search has skipped unusable segments, fault is the
+// error of the lowest of them.
 func (a Backup) lastReadable(ctx context.Context, c *Chain, after, last uint64) (h *Header, fault, err error) {
 	for n := last; n > after && last-n < unreadableMax; n-- {
 		h, err := a.SegmentHeader(ctx, c.Name, n)

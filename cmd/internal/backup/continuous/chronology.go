@@ -14,23 +14,24 @@ import (
 const (
 	// futureTolerance is how far the last time in a backup may be ahead of the reader's clock without being doubted.
 	futureTolerance = time.Minute
-	// rareGapMin is the shortest gap between two runs that may count as the correction of a clock jump. A shorter gap,
-	// such as a restart, could match the size of a jump by chance.
+	// rareGapMin is the shortest time between two runs (ranges of segments that one process has timed without a break)
+	// that may count as the correction of a clock jump. A shorter gap, such as a restart, could match the size of a jump
+	// by chance.
 	rareGapMin = 10 * time.Minute
 
 	unknownSide = "the clock jumps by %v after %v, and it is unknown which side is right"
 )
 
-// Chronology lists the runs of one timeline that have times, oldest first, and marks the runs whose times cannot be
-// trusted.
+// Chronology lists the runs of one timeline (one cluster's backup) that have times, oldest first, and marks the runs
+// whose times cannot be trusted. A run is a range of segments that one process has timed without a break.
 //
 // The times in a run come from its writer's wall clock. If that clock was wrong, a restore by time would silently
 // return the wrong restore point. A reader has no true clock to compare with, but raft indexes give the true order. So
 // the reader looks for three kinds of contradiction:
 //
-//   - Time goes backwards from one run to the next.
-//   - A writer has measured that its clock differs from the previous run's clock.
-//   - The last run ends in the reader's future.
+//   - Time goes backwards by more than ClockTolerance from one run to the next.
+//   - A writer has measured that its clock differs from the previous run's clock by more than ClockTolerance.
+//   - The last run ends more than futureTolerance in the reader's future.
 //
 // A single contradiction does not show which side of it is wrong, so all runs are doubted. The exception is a clock
 // that went wrong and was then corrected. It is recognized if exactly one other jump cancels the first, and the runs
@@ -49,8 +50,9 @@ type TimedRun struct {
 	Doubt string
 }
 
-// jump is the time from the end of one run to the beginning of the next. If the next run's writer has measured a
-// difference between the two clocks, the jump is that difference.
+// jump is the time from the end of one run to the beginning of the next, or to the present after the last run. A run is
+// a range of segments that one process has timed without a break. If the next run's writer has measured that the two
+// clocks differ by more than ClockTolerance, the jump is that difference. For runs that share entries, see overlapJump.
 type jump struct {
 	size time.Duration
 	// impossible is set if downtime cannot explain the jump, so that a clock must have been wrong.
@@ -185,9 +187,9 @@ func (r TimedRun) Unended() bool { return r.Chain.Head != nil && r.Last == r.Cha
 // Covers reports whether at lies between the run's first and last time, by the clock of the run's writer.
 func (r Run) Covers(at time.Time) bool { return !at.Before(r.From.Time) && !at.After(r.To.Time) }
 
-// Around searches the segment headers of run r for the two restore points nearest to at, which r must cover. before is
-// the last restore point that is not later than at, and after is the first that is later. If at is the end of the run,
-// both are r.To.
+// Around searches the headers of r, a range of segments with consistent times, for the two restore points nearest to
+// the time at, which r must cover. before is the last restore point that is not later than at, and after is the first
+// that is later. If at is the end of the run, both are r.To.
 func (a Backup) Around(ctx context.Context, r TimedRun, at time.Time) (before, after RestorePoint, err error) {
 	before, after = r.From, r.To
 	if !after.Time.After(at) {
@@ -213,7 +215,8 @@ func (a Backup) Around(ctx context.Context, r TimedRun, at time.Time) (before, a
 	return before, after, err
 }
 
-// WithoutNested returns t without the trusted runs that lie, by index and by time, within an earlier trusted run.
+// WithoutNested returns t without the trusted runs that lie, by index and by time, within an earlier trusted run. A run
+// is a range of segments that one process has timed, and is trusted if its clock is not in doubt.
 //
 // Chains overlap where two members wrote at the same time. Suppose m1's run lasts from 10:00 to 12:00, and m2's run
 // from 10:30 to 11:00. m2's run sorts last, so the known times would seem to end at 11:00.

@@ -70,8 +70,8 @@ func (a Backup) Heads(ctx context.Context, names []string) (chains []*Chain, _ e
 	return chains, nil
 }
 
-// LastOf finds the newest timeline with the given cluster ID, and returns its segment with the highest raft index. It
-// returns nil if the cluster has no readable head segment.
+// LastOf finds the newest timeline (the chains that hold one cluster's past) with the given cluster ID, and returns its
+// segment with the highest raft index. It returns nil if none of the cluster's chains has a readable last segment.
 func (a Backup) LastOf(ctx context.Context, cluster string) (last *Header, _ error) {
 	names, err := a.ChainNames(ctx)
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 const (
 	// pausesRead is how many pauses between segments are read to infer a flush interval.
 	pausesRead = 32
-	// pausesMin is the fewest pauses from which a flush interval is inferred. It exceeds the number of pauses that are cut
-	// short by the beginning of a chain and by its first base backup.
+	// pausesMin is the fewest pauses between two segments from which a flush interval is inferred. It exceeds the number
+	// of pauses that are cut short by the beginning of a chain and by its first base backup.
 	pausesMin = 3
 )
 

@@ -16,9 +16,9 @@ type Loss struct {
 	Accepted RestorePoint `json:"accepted,omitzero"`
 }
 
-// UnacceptedLoss returns a loss that the members have recorded in their last segments, or nil. It ignores a loss that
-// an operator has accepted by requesting a base backup. The segments may still record such a loss, because the members
-// can take a minute to notice the base backup.
+// UnacceptedLoss returns a Loss, the record that restore points have vanished from the backup, from the members' last
+// segments. It returns nil if there is none. It ignores a loss that an operator has accepted by requesting a base
+// backup. The segments may still record such a loss, because the members can take a minute to notice the base backup.
 func UnacceptedLoss(chains []*Chain) *Loss {
 	current := currentChains(chains)
 	var accepted RestorePoint

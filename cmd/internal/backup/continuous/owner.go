@@ -15,8 +15,8 @@ var ErrNotOwner = errors.New("the backup belongs to another cluster")
 //
 // A cluster ID cannot identify the owner. A cluster that is restored after a disaster gets a new ID, and so does a
 // trial restore. The members' flags, however, survive a disaster. So the owner is a set of members, each identified by
-// its name, peer address and cluster token. A new cluster may write only if one of its members is in that set, and the
-// earlier cluster has stopped writing.
+// its name, peer address and cluster token. Once an owner is recorded, a new cluster may write only if one of its
+// members is in that set and the earlier cluster has stopped writing, or if an operator transfers the backup to it.
 type Owner struct {
 	// Members maps the name of each member to its Fingerprint.
 	Members map[string]string `json:"members,omitempty"`
@@ -112,9 +112,9 @@ func (o *Owner) Newest() string {
 	return o.Clusters[len(o.Clusters)-1].Cluster
 }
 
-// Succeed makes a cluster the newest claimant, before that cluster begins its first chain. heads describes the existing
-// chains. Succeed reports whether it has changed o. If so, it has also dropped the claims of clusters that have no
-// chain left.
+// Succeed appends a cluster's Claim, the record that it may write to the backup, to o.Clusters, before that cluster
+// begins its first chain. heads describes the existing chains. Succeed reports whether it has changed o. If so, it has
+// also dropped the claims of clusters that have no chain left.
 func (o *Owner) Succeed(cluster string, heads []*Chain) (changed bool) {
 	claim := Claim{Cluster: cluster, Follows: LastSegments(heads)}
 	if o.Newest() == cluster {
@@ -160,9 +160,9 @@ func (o *Owner) Challenged(cluster string) bool { return len(o.challengers(clust
 
 // Successor returns the chains of the cluster that has replaced the given cluster, or nil if none has.
 //
-// A later claim counts only once its cluster has a chain. If an operator has transferred the backup away from the given
-// cluster, that is enough. Otherwise the later cluster must have been restored from a backup, and the given cluster
-// must have added no segment since the claim.
+// A claim is the record that a cluster may write to the backup. A later claim counts only once its cluster has a chain.
+// If an operator has transferred the backup away from the given cluster, that is enough. Otherwise the later cluster
+// must have been restored from a backup, and the given cluster must have added no segment since the claim.
 //
 // For example, a trial restore with all of production's flags claims the backup when production is at segment 70.
 // Production then writes segment 71, which shows that it is alive. Neither cluster replaces the other.

@@ -36,8 +36,8 @@ func (a Backup) RecordedOwner(ctx context.Context) (*Owner, error) {
 	if a.readOwner(ctx, name, o) == nil {
 		return o, nil
 	}
-	// The failure may be an outage of the object store. So read other objects, and then the record again. The record
-	// counts as unusable only if the other reads succeed and it fails a second time.
+	// The failure to read the owner record may be an outage of the object store. So read other objects, and then the
+	// record again. The record counts as unusable only if the other reads succeed and it fails a second time.
 	last, err := a.lastWritten(ctx)
 	if err != nil {
 		return nil, err
@@ -112,8 +112,9 @@ func (a Backup) Owner(ctx context.Context, names []string) (*Owner, error) {
 	return o, err
 }
 
-// unrecordedClaims derives the claims for a backup that has no owner record, as written by version 0.4. If a restored
-// cluster counted as having replaced an earlier cluster there, the claims preserve that.
+// unrecordedClaims derives the claims, which list the clusters that may write, for a backup that has no owner record,
+// as written by version 0.4. If a restored cluster counted as having replaced an earlier cluster there, the claims
+// preserve that.
 func unrecordedClaims(heads []*Chain) (claims []Claim) {
 	all := Timelines(heads)
 	for i, h := range slices.Backward(all) {

@@ -81,8 +81,8 @@ func (a Backup) Prune(ctx context.Context, p Pruning) error {
 }
 
 // deleteChain deletes every base backup and segment of a chain, including corrupt ones. The object last, whose header
-// names the chain's series, is deleted at the very end. After an interruption, a member can therefore still recognize
-// the chain as its own.
+// has the series ID by which members identify the chain, is deleted at the very end. After an interruption, a member
+// can therefore still recognize the chain as its own.
 func (a Backup) deleteChain(ctx context.Context, last *Header) error {
 	chain := last.Chain()
 	complete, err := a.names(ctx, chain+"/bases", basePattern, false)

@@ -25,9 +25,9 @@ const (
 type RunHeader struct {
 	// First is the number of the run's first segment.
 	First uint64 `json:"first"`
-	// Since is the restore point after which the run's times are reliable. A quorum has confirmed that it was the latest
-	// state. Entries up to Since may have been committed long before their recorded times. Since is zero if the writer had
-	// no such confirmation, and then none of the run's times is reliable.
+	// Since is the restore point after which the run's times are reliable. From there on, the writer's checks with a
+	// quorum show that it was up to date. Entries up to Since may have been committed long before their recorded times.
+	// Since is zero if the writer had no such confirmation, and then none of the run's times is reliable.
 	Since RestorePoint `json:"since,omitzero"`
 	// StepMillis is how far this run's clock is ahead of the previous run's clock, if the writer could measure that.
 	StepMillis int64 `json:"step_ms,omitempty"`
@@ -57,9 +57,9 @@ type Run struct {
 	Keys             []string
 }
 
-// ReadRuns sets c.Runs. For segments that have a RunHeader, it reads one header per run. For segments without a
-// RunHeader, it must read every header. If there are more such segments than scanMax, ReadRuns skips them and sets
-// c.RunsIncomplete.
+// ReadRuns sets c.Runs, the ranges of segments that one process has timed without a break. For segments that have a
+// RunHeader, it reads one header per run. For segments without a RunHeader, it must read every header. If there are
+// more such segments than scanMax, ReadRuns skips them and sets c.RunsIncomplete.
 func (a Backup) ReadRuns(ctx context.Context, c *Chain, scanMax int) error {
 	c.Runs, c.RunsIncomplete = nil, false
 	var unnamed []*Header // consecutive segments without a RunHeader, newest first
@@ -135,8 +135,9 @@ func firstConsecutive(sorted []uint64, last uint64) uint64 {
 	return sorted[sort.Search(end, func(i int) bool { return last-sorted[i] == uint64(end-i) })]
 }
 
-// namedRun describes the run that ends with the segment last, from that segment's RunHeader. The result does not reach
-// back across a missing segment, because the segments after a hole may have been meant for another object store.
+// namedRun describes the run (a range of segments that one process has timed without a break) that ends with the
+// segment last, from that segment's RunHeader. The result does not reach back across a missing segment, because the
+// segments after a hole may have been meant for another object store.
 func (a Backup) namedRun(ctx context.Context, c *Chain, last *Header) (Run, error) {
 	s := last.Segment
 	r := Run{First: max(min(s.Run.First, s.Number), firstConsecutive(c.segments, s.Number)), Last: s.Number,

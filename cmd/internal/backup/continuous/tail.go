@@ -63,9 +63,10 @@ func (a Backup) Tail(ctx context.Context, name string) (*Tail, error) {
 	return t, a.checkLink(ctx, c, newest)
 }
 
-// Elapsed returns the chain's running time: the highest ElapsedMillis among its base backups and its head segment. The
-// head does not count if a segment before it is missing. Such a head may have been meant for another object store, and
-// would have the running time of that store's chain.
+// Elapsed returns the chain's running time: the highest ElapsedMillis among its base backups and its head, which is its
+// last segment. The head counts only if it can be restored from the newest base backup, and so not if a segment in
+// between is missing. Such a head may have been meant for another object store, and would have the running time of that
+// store's chain.
 func (t *Tail) Elapsed() time.Duration {
 	var millis int64
 	if t.Head != nil && t.Head.Segment.Run != nil && t.Current() != nil {
@@ -77,10 +78,10 @@ func (t *Tail) Elapsed() time.Duration {
 	return time.Duration(millis) * time.Millisecond
 }
 
-// Last returns the object whose header shows which series the chain belongs to. That is the head segment or, if the
-// head is lost, the newest base backup. Last returns nil if the chain has neither. It also returns nil if the head is
-// lost and the chain has objects of another series or a newer format: the base backup may then have landed in another
-// cluster's chain by mistake.
+// Last returns the object whose header has the chain's series ID, by which members recognize their chains. That is the
+// head (the last segment) or, if the head is lost, the newest base backup. Last returns nil if the chain has neither.
+// It also returns nil if the head is lost and the chain has objects of another series or a newer format: the base
+// backup may then have landed in another cluster's chain by mistake.
 func (t *Tail) Last() *Header {
 	switch {
 	case t.Head != nil || t.mixed:
@@ -92,7 +93,8 @@ func (t *Tail) Last() *Header {
 }
 
 // End identifies where a chain ends, so that a caller can detect that the chain has grown. End changes whenever a
-// segment is added. That holds even if a misdirected segment with a higher number remains the head.
+// segment is added. That holds even if the chain's highest number stays the same, because a segment that was meant for
+// another object store has a higher number than the added one.
 type End struct {
 	// Index is the highest raft index that the chain is known to hold.
 	Index proto.Index
@@ -137,7 +139,8 @@ func (a Backup) unfinished(ctx context.Context, chain string, complete []string)
 }
 
 // checkLink checks that the first segment to replay after a base backup continues the segment that the base backup
-// names. If it does not, checkLink shortens the span to the base backup alone, and records the fault.
+// names. If it does not, checkLink shortens the chain's restorable range (its Span) to the base backup alone, and
+// records the fault.
 func (a Backup) checkLink(ctx context.Context, c *Chain, base *Header) error {
 	span := c.Current()
 	if span == nil || span.Last == base.Base.Segment {
@@ -211,8 +214,9 @@ func (a Backup) Holds(ctx context.Context, want *Header) error {
 	return err
 }
 
-// OriginOf returns the Origin that is recorded in a chain's head segment. If the head records none, OriginOf returns an
-// Origin of the kind Running, at the chain's oldest known restore point.
+// OriginOf returns the Origin, which describes how the backed-up cluster began, from head, a chain's last segment. If
+// head records none, OriginOf returns an Origin of the kind Running (start not seen), at the chain's oldest known
+// restore point.
 func (a Backup) OriginOf(ctx context.Context, head *Header) (Origin, error) {
 	if head.Segment.Origin != nil {
 		return *head.Segment.Origin, nil

@@ -39,12 +39,14 @@ type Origin struct {
 	SameTimeline []string `json:"twins,omitempty"`
 }
 
-// Timeline is the set of chains that hold the past of one cluster. It consists of the series that Origin.SameTimeline
-// links to each other, and of later series that continue them.
+// Timeline is the set of chains that hold the past of one cluster. Chains that follow each other share an ID, and form
+// a series. A timeline consists of the series that a writer has proven to be from the same cluster
+// (Origin.SameTimeline), and of later series that continue them.
 type Timeline []*Chain
 
-// Timelines groups chains into timelines, and puts the timeline with the newest end first. It starts from
-// ProvenTimelines, and merges each timeline into the previous one if it appears to continue it.
+// Timelines groups chains into timelines, each of which holds the past of one cluster, and puts the timeline with the
+// newest end first. It starts from ProvenTimelines, and merges each timeline into the previous one if it appears to
+// continue it.
 func Timelines(chains []*Chain) []Timeline {
 	all := ProvenTimelines(chains)
 	slices.SortStableFunc(all, func(a, b Timeline) int { return a.Origin().At.Time.Compare(b.Origin().At.Time) })
@@ -104,8 +106,8 @@ func (c *Chain) Cluster() string { return ClusterOf(c.Name) }
 // that.
 //
 // Suppose m1 is the only member that writes the backup, and the learner m2 replaces it. m2 has no WAL from before it
-// joined, so it must begin a new series. If that series counted as another cluster, a restore of the latest state would
-// be rejected as ambiguous.
+// joined, so it must begin a new series: chains with a new ID, which nothing links to m1's chains. If that series
+// counted as another cluster, a restore of the latest state would be rejected as ambiguous.
 //
 // So h continues the earlier timeline if all of these hold:
 //
@@ -136,8 +138,8 @@ func (h Timeline) first() *Chain {
 	})
 }
 
-// Origin returns the origin of the timeline's oldest series. If its kind is Running, the kind comes from another chain
-// of the timeline that records one.
+// Origin returns how the timeline's cluster began, as recorded in its oldest chain. If the kind is Running, which means
+// that the writer did not see the start, the kind comes from another chain of the timeline that records one.
 //
 // An entry raises the revision by at most one. So if the first revision is above the first index, the cluster was
 // restored, even though no writer saw the restore. Origin then reports Restored in place of Running.
@@ -208,9 +210,9 @@ func (h Timeline) Supersedes(other Timeline) bool {
 // ErrNoBase means that a timeline has no usable base backup, so nothing of it can be restored.
 var ErrNoBase = errors.New("there is no usable base, so nothing can be restored")
 
-// Latest returns the timeline's span that ends last, and the chain of that span. It also returns an error if the
-// timeline may continue beyond that span, so that its latest state cannot be restored. The span is nil only if the
-// error is ErrNoBase. Every check of whether a backup is healthy uses this rule.
+// Latest returns the timeline's span (restorable range of a chain) that ends last, and the chain of that span. It also
+// returns an error if the timeline may continue beyond that span, so that its latest state cannot be restored. The span
+// is nil only if the error is ErrNoBase. Every check of whether a backup is healthy uses this rule.
 func (h Timeline) Latest() (chain *Chain, last *Span, err error) {
 	for _, c := range h {
 		for i := range c.Spans {
@@ -233,7 +235,8 @@ func (h Timeline) Latest() (chain *Chain, last *Span, err error) {
 	return chain, last, nil
 }
 
-// mayOutlast reports whether c may have held entries beyond the head segment of the chain other.
+// mayOutlast reports whether c may have held entries beyond the last segment of the chain other. If c has segments but
+// no readable last one, the chain whose name sorts later counts as the later one.
 //
 // A chain that has a base backup but no segment is left over from an upload during which the object store was replaced.
 // Such a chain counts only up to the restore point of its base backup.
