@@ -16,8 +16,8 @@ var (
 // Open returns the object store at location, which is a path, file:///PATH or s3://BUCKET/PREFIX?PARAMETERS.
 // credentialsFile, if set, holds S3 keys in the format of ~/.aws/credentials.
 //
-// Open does not access the object store, and reads no credentials. Its errors do not quote the URL, because a user may
-// have put a secret in it.
+// Open does not access the object store, and does not read the credentials file. Its errors do not quote the URL,
+// because a user may have put a secret in it.
 func Open(location, credentialsFile string) (Store, error) {
 	if isBucket(location) {
 		return openBucket(location, credentialsFile)

@@ -20,8 +20,9 @@ import (
 const (
 	// defaultStallTimeout ends a request that has neither sent nor received anything for this long.
 	defaultStallTimeout = 10 * time.Second
-	// defaultFirstPause is the pause before the first retry. The pause doubles for each retry, and the S3 library adds up
-	// to 200 ms to each, so all attempts together take about two seconds.
+	// defaultFirstPause is the longest pause before the first retry. The real pause is random, and at least half as long.
+	// The pause doubles for each retry, and the S3 library adds up to 200 ms to each, so all attempts together take about
+	// two seconds.
 	defaultFirstPause = 50 * time.Millisecond
 	attemptsMax       = 6
 	// stallsMax is the number of stalled attempts after which a call fails. It allows one retry, because a firewall may
