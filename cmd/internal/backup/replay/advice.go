@@ -83,8 +83,9 @@ var originTexts = map[continuous.OriginKind]string{
 	continuous.Running:  "a cluster whose start was not archived",
 }
 
-// beganBefore returns a predicate that is true of timelines that began before m. Describe uses it to distinguish the
-// original cluster from a later cluster that lost its data, since both have the origin Empty.
+// beganBefore returns a predicate that is true of timelines (each the backup of one cluster) that began before m.
+// Describe uses it to distinguish the original cluster from a later cluster that lost its data, since both are recorded
+// as bootstrapped without data (continuous.Empty).
 func beganBefore(m continuous.RestorePoint) func(continuous.Timeline) bool {
 	return func(h continuous.Timeline) bool { return h.Origin().At.Time.Before(m.Time) }
 }

@@ -97,9 +97,10 @@ func (r Replayer) Changes(ctx context.Context, chains []*continuous.Chain, from,
 	return withKeyAdvice(errors.Join(l.faults...))
 }
 
-// choose returns the spans between the bounds l.from and l.to, and locates both bounds in the timeline of those spans.
-// If several timelines have such spans, choose takes the timeline that Newest returns. If a bound is a revision,
-// however, several timelines are an error.
+// choose returns the spans (restorable ranges of the backup) between the bounds l.from and l.to. It also resolves a
+// bound that is a time to restore points. If several timelines, which are backups of different clusters, have such
+// spans, choose takes the timeline that Newest returns. Several timelines are an error if Newest cannot decide, or if a
+// bound is a revision.
 func (l *changeLog) choose(ctx context.Context, chains []*continuous.Chain) (spans []span, err error) {
 	var found []continuous.Timeline
 	var bounds [2]location
@@ -191,8 +192,8 @@ func (l *changeLog) walk(ctx context.Context, s span) error {
 
 // precedes reports whether the change at m is before the lower bound, and so must not be reported.
 //
-// A bound that is a time has been located at or after the entry l.from.low. That entry itself counts as before the
-// bound, unless its time equals the bound to the millisecond.
+// If the bound is a time, l.from.low is the last entry that is known not to be later than that time. That entry itself
+// counts as before the bound, unless its time equals the bound to the millisecond.
 func (l *changeLog) precedes(m continuous.RestorePoint) bool {
 	if l.from.located && m.Index == l.from.low.Index {
 		return !m.Time.Equal(l.from.Time.Truncate(time.Millisecond))

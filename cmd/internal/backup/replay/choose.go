@@ -84,8 +84,9 @@ func (p Plan) End() (chain string, last continuous.RestorePoint) {
 	return p.starts[0].chain.Name, p.starts[0].To
 }
 
-// Choose plans the replay to a target. It returns an error rather than guess which timeline is meant, guess which state
-// a time means, or restore less than was requested. Its errors suggest flags of `troupectl backup` that would work.
+// Choose plans the replay to a target. It returns an error rather than guess which timeline (which cluster's backup) is
+// meant, guess which state a time means, or restore less than was requested. Where possible, its errors suggest flags
+// of `troupectl backup` that would work.
 func (r Replayer) Choose(ctx context.Context, chains []*continuous.Chain, t Target) (Plan, error) {
 	if t.Latest() {
 		return chooseLatest(chains)
@@ -131,8 +132,8 @@ func (r Replayer) Choose(ctx context.Context, chains []*continuous.Chain, t Targ
 	return p, nil
 }
 
-// unproven returns a warning if no writer has proven that all series of the timeline are from one cluster. They were
-// then grouped only because their cluster IDs, indexes and times fit together.
+// unproven returns a warning if no writer has proven that all series (successions of backup chains) in h are from one
+// cluster. They were then grouped only because their cluster IDs, indexes and times fit together.
 func unproven(h continuous.Timeline) error {
 	parts := continuous.ProvenTimelines(h)
 	if len(parts) == 1 {
@@ -142,9 +143,10 @@ func unproven(h continuous.Timeline) error {
 		"one cluster wrote them:%s", Describe(parts))
 }
 
-// Newest returns the timeline that a restore of "latest" uses. It ignores timelines whose cluster is recorded as
-// replaced, unless that is true of all. If several timelines remain, the first must supersede all the others, or Newest
-// returns an error.
+// Newest returns the timeline, which is the backup of one cluster, that a restore of "latest" uses. all must be sorted
+// newest first. It ignores timelines whose cluster is recorded as replaced, unless that is true of all. If several
+// timelines remain, the first must have taken the place of all the others (see continuous.Timeline.Supersedes), or
+// Newest returns an error.
 func Newest(all []continuous.Timeline) (continuous.Timeline, error) {
 	if len(all) == 0 {
 		return nil, continuous.ErrNoBase

@@ -22,8 +22,8 @@ const (
 	chunksAhead = 4
 )
 
-// chunk holds zero or more consecutive decoded entries of one segment. A chunk never continues past the entry of the
-// segment's End, so the replay can check its revision there.
+// chunk holds zero or more consecutive decoded entries of one segment. A chunk never continues past the entry for which
+// the segment's header records a revision (Segment.End), so the replay can check its own revision there.
 type chunk struct {
 	segment  *continuous.Header // nil if the segment could not be read
 	commands []proto.Command

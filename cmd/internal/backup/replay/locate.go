@@ -11,8 +11,9 @@ import (
 	"troupe/cmd/internal/backup/continuous"
 )
 
-// QuickScanMax is the scanMax of continuous.Backup.ReadRuns for callers that use the runs only for display. It limits
-// how many headers are read from old segments that do not record their run.
+// QuickScanMax is the scanMax of continuous.Backup.ReadRuns for callers that use the runs (ranges of segments with
+// consistent times) only for display. It limits how many headers are read from old segments that do not record their
+// run.
 const QuickScanMax = 2000
 
 // UnsureError means that the backup's recorded times are not reliable enough to tell which state the cluster had at
@@ -24,8 +25,9 @@ type UnsureError struct {
 	// OrEarlier is set if no trusted run precedes Time, and OrLater if none follows it. Time may then lie before the
 	// backup's beginning, or after its end.
 	OrEarlier, OrLater bool
-	// Why is the reason for the doubt. Readings has one line for each doubted run that covers Time. The line names the
-	// restore point that Time means if that run's clock was right.
+	// Why is the reason for the doubt. Readings has one line for each run (range of segments that one process has timed)
+	// that covers Time by a clock that may have been wrong. The line names the restore point that Time means if that run's
+	// clock was right.
 	Why      string
 	Readings []string
 }
@@ -67,8 +69,8 @@ type location struct {
 // has such a base backup. But m2 wrote those entries after a restart, so they all have the time of the restart. A
 // replay of m2's chain would stop at revision 80, whatever the target's time.
 //
-// So s is usable only if the time lies in a trusted run of its own chain, or if the trusted runs on both sides of the
-// time leave only one possible revision.
+// So s is usable only if the time lies in a trusted run (a range of segments with reliable times) of its own chain, or
+// if the trusted runs on both sides of the time leave only one possible revision.
 func (l location) untimedIn(s start) bool {
 	if l.runs == nil {
 		return false
@@ -107,9 +109,10 @@ func (r Replayer) Chronology(ctx context.Context, h continuous.Timeline, scanMax
 
 // locate finds the two restore points between which a target's time lies. It returns a target without a time unchanged.
 //
-// Only the times of trusted runs are used. Suppose one run ends at 10:00 with revision 50, and the next begins at 10:30
-// with revision 80. Then 10:15 could mean any revision between the two, and the result has doubt set. If both runs have
-// revision 50 there, no key has changed in between, and 10:15 means the end of the first run.
+// Only the times of trusted runs are used. A run is a range of segments that one process has timed, and is trusted if
+// its clock is not in doubt. Suppose one run ends at 10:00 with revision 50, and the next begins at 10:30 with revision
+// 80. Then 10:15 could mean any revision between the two, and the result has doubt set. If both runs have revision 50
+// there, no key has changed in between, and 10:15 means the end of the first run.
 func (r Replayer) locate(ctx context.Context, h continuous.Timeline, t Target) (location, error) {
 	if t.Time.IsZero() {
 		return location{target: t}, nil

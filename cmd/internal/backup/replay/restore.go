@@ -120,7 +120,7 @@ func (r Replayer) restore(ctx context.Context, p Plan, path string, read func(*S
 // restoreElsewhere retries a restore after a replay has failed. failed is where that replay began, and fault is its
 // error. restoreElsewhere tries the remaining base backups that may not need the faulty segment: those in other chains,
 // and those whose replay begins at a later segment. An older base backup can begin at a later segment if two members
-// took base backups at the same time.
+// took base backups at the same time. There is no retry unless fault is a continuous.ObjectError.
 func (r Replayer) restoreElsewhere(ctx context.Context, p Plan, failed start, fault error, path string,
 	read func(*Store) error) (Result, error) {
 	p.starts = slices.DeleteFunc(slices.Clone(p.starts[slices.Index(p.starts, failed)+1:]), func(s start) bool {
@@ -159,8 +159,9 @@ func (p Plan) withoutBase(err error) error {
 }
 
 // reach replays to the target. If the replay meets a faulty object after it has reached and checked the target, reach
-// only warns. A fault before that is an error, which names the last restore point that can be restored. earlier, if not
-// nil, is another span. The error names that span's end if it goes further than the replay did.
+// only warns. A fault before that is an error, and so is a crash of the state machine at any point. The error names the
+// last restore point that can be restored. earlier, if not nil, is another restorable range of the backup. Except after
+// a crash, the error names that range's end if it goes further than the replay did.
 func (r Replayer) reach(ctx context.Context, playback *playback, earlier *span) error {
 	t, chain := playback.target, playback.from.chain
 	err := playback.replay(ctx, r.phase("Replaying"))
