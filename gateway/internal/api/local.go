@@ -45,12 +45,13 @@ func isProbe(in protobuf.Message) bool {
 	return isLocal(in)
 }
 
-// isLocalStream is like isLocal, for the streams of an API. Every RangeStream counts as local here. A linearizable
-// RangeStream is rejected later, once its request has been read.
+// isLocalStream reports whether a stream of the given API is local, which means that this member can serve it without
+// other members. Every RangeStream counts as local here, because its request has not been read yet. A linearizable
+// RangeStream waits or fails later.
 //
 // etcd serves a snapshot without a quorum, but only if it has had a quorum since its start. A nightly `etcdctl snapshot
-// save` relies on that to keep its last good file. So a member that is not ready serves a snapshot only to a caller
-// that explicitly accepts stale data.
+// save` relies on that to keep its last good file. So a member that is not ready, because it has not caught up since
+// its start, serves a snapshot only to a caller that explicitly accepts stale data.
 func isLocalStream(ctx context.Context, api string, ready bool) bool {
 	if api == apiSnapshot {
 		return ready || len(metadata.ValueFromIncomingContext(ctx, proto.StaleMetadata)) > 0

@@ -11,16 +11,17 @@ import (
 )
 
 const (
-	// overdueWaitDefault limits how long a change of the cluster is awaited beyond the request timeout, if the client has
-	// set no deadline. A limit is needed because the change may have been lost.
+	// overdueWaitDefault limits the wait for a membership change or a leadership transfer, which may outlast the request
+	// timeout. It applies if the client has set no deadline. A limit is needed because the change may have been lost.
 	overdueWaitDefault = time.Minute
 	// overduePoll is how often poll checks whether an overdue change has taken effect.
 	overduePoll = 20 * time.Millisecond
 )
 
 // extendedContext returns a context for waiting longer than the request timeout, because etcd does not apply that
-// timeout to changes of the cluster. The context ends at the client's deadline, when this member stops, or when this
-// member redirects the call.
+// timeout to changes of the cluster. The context ends at the client's deadline, or after overdueWaitDefault if there is
+// none. It also ends when this member stops, or when it falls behind and sends the client to another member (see
+// endWhenBehind).
 func (s *Server) extendedContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -46,7 +47,8 @@ func poll(ctx context.Context, done func() bool) bool {
 
 // changeMembers changes the cluster's membership, and keeps waiting beyond the request timeout. It retries only if the
 // change was never proposed. After any other timeout, the change may still be committed, so changeMembers waits for it
-// to appear in the membership.
+// to appear in the membership. If the membership already looked like that before the call, the wait would prove
+// nothing, and the timeout is returned.
 func (s *Server) changeMembers(ctx context.Context, verb raftactor.MemberVerb, m proto.Member) (
 	*proto.Membership, error) {
 	extended, cancel := s.extendedContext(ctx)

@@ -51,8 +51,9 @@ func namesKey(r *pb.TxnRequest) bool {
 	return len(r.Compare) > 0
 }
 
-// keylessTxn handles a transaction that names no key. Such a transaction needs no permission, so even an anonymous
-// caller could use it to fill the raft log. keylessTxn therefore runs it as a read, without a log entry.
+// keylessTxn handles a transaction that names no key, while authentication is enabled. Such a transaction needs no
+// permission, so even an anonymous caller could use it to fill the raft log. keylessTxn therefore runs it as a read,
+// without a log entry.
 func (s *Server) keylessTxn(ctx context.Context, r *pb.TxnRequest) (*wire.Response, error) {
 	return s.read(ctx, "ReadonlyTxn", false, func(ctx context.Context) (*wire.Response, error) {
 		return s.readWhole(ctx, func() (*proto.Result, error) {

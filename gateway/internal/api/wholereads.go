@@ -20,9 +20,10 @@ const keyValueBytesMin = 10
 // errNoMemory aborts a read that must wait for memory and then start again.
 var errNoMemory = errors.New("gateway: the read does not fit into memory now")
 
-// readGrowing is like readWhole, for a read that loads values. It reserves memory step by step while the store loads
-// the values. several is true if the read may load many values, as a sorted range or a transaction does. Reserving only
-// for the finished response would be too late then, because that response could exceed the process's memory.
+// readGrowing runs a read and returns its response. It reserves memory step by step while the store loads the values,
+// because the finished response could exceed the process's memory. If a step does not fit, readGrowing waits for memory
+// and starts the read again. several is true if the read may load many values, as a sorted range or a transaction does.
+// The wait is then for more memory than the read has needed so far.
 func (s *Server) readGrowing(ctx context.Context, several bool, read func(context.Context) (*proto.Result, error)) (
 	*wire.Response, error) {
 	return s.readHolding(ctx, several, func() {}, read)
