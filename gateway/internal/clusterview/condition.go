@@ -28,9 +28,10 @@ func condition(s peerapi.Status) string {
 
 func (m *Member) lags() bool { return m.Lag != nil && *m.Lag > lagMax }
 
-// gainsSince reports whether a member that lags, or has a Condition, now lags less than it did in the view earlier,
-// which may be nil. The comparison is needed because a lagging member is not necessarily catching up: with a slow disk
-// or link, it may be falling further behind.
+// gainsSince reports whether a member's applied index is now closer to the leader's commit index than in the sample
+// earlier. It is false if earlier is nil or older than trendAgeMax, and for a member that neither lags nor has a reason
+// to serve no clients (Member.Condition). The comparison is needed because a lagging member is not necessarily catching
+// up: with a slow disk or link, it may be falling further behind.
 func (m *Member) gainsSince(earlier *View, now time.Time) bool {
 	if earlier == nil || now.Sub(earlier.Time) > trendAgeMax || m.Lag == nil || !m.lags() && m.Condition == "" {
 		return false

@@ -30,8 +30,9 @@ var blockers = map[proto.PlacementBlocker]string{
 	proto.BlockerObserving:   "leadership moves there if that stays so for a few seconds",
 }
 
-// describePlacement returns the Placement from the leader's report. It returns nil if the leader has not reported. It
-// also returns nil if the leader prefers no other voter, and all voters have the same priority.
+// describePlacement describes which voter should lead, according to the leader's status. It returns nil if the leader
+// has not reported that, or if a quorum has confirmed another leader than the one that reported. It also returns nil if
+// the leader prefers no other voter, and all voters have the same priority.
 func describePlacement(responses []*response, health Health) *Placement {
 	var leader *response
 	names, priorities := map[proto.MemberID]string{}, map[int]bool{}

@@ -17,8 +17,9 @@ const (
 	// quorumOfOthers means that this member's read has failed, but a peer reports that a majority has recently confirmed
 	// its leader.
 	quorumOfOthers
-	// quorumUnknown means that this member's read has failed, that its stalled disk can explain the failure, and that no
-	// peer reports a confirmed leader. Peers that run etcd never report that.
+	// quorumUnknown means that this member's linearizable read has failed, but that its own stalled disk can explain the
+	// failure: a majority of the voters is reachable and has no stalled disk. No peer reports a leader that a quorum has
+	// confirmed. Peers that run etcd never report that.
 	quorumUnknown
 )
 
@@ -49,8 +50,8 @@ func (v *View) assessQuorum(responses []*response, health Health) quorumState {
 	return quorumMissing
 }
 
-// leaderCommit returns the leader's commit index, or 0 if no leader is confirmed by a quorum. The index of an
-// unconfirmed leader is not used, because the real leader may be far ahead of it.
+// leaderCommit returns the leader's commit index, or 0 if no leader is confirmed by a quorum, or if that leader has not
+// reported its index. The index of an unconfirmed leader is not used, because the real leader may be far ahead of it.
 func (v *View) leaderCommit(responses []*response, health Health) proto.Index {
 	i := slices.IndexFunc(responses, func(a *response) bool {
 		if health.Quorum {
