@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// cleanupBytesMax limits the total memory of the cleanups that keep running after their handlers have returned. Each
-	// cleanup counts as cleanupBytes, for its goroutine and context, plus nameCopies times the size of the request's name
-	// and value.
+	// cleanupBytesMax limits the total memory of the cleanups that keep running after their handlers have returned. A
+	// cleanup deletes the key, or revokes the lease, of a failed Lock or Campaign call. Each cleanup counts as
+	// cleanupBytes, for its goroutine and context, plus nameCopies times the size of the request's name and value.
 	cleanupBytesMax = 16 << 20
 	cleanupBytes    = 16 << 10
 	nameCopies      = 12
@@ -43,8 +43,9 @@ func (s *Service) run(ctx context.Context, call *lockqueue.Call, size int) (*pro
 	return step.Owner, rpcerr.WithoutCode(step.Err)
 }
 
-// detach runs the remaining cleanup steps of a call in the background, so that the response need not wait for them. If
-// the background cleanups would exceed cleanupBytesMax, it runs the steps synchronously instead.
+// detach runs the remaining cleanup steps of a failed Lock or Campaign call, which delete its key or revoke its lease.
+// It runs them in the background, so that the response need not wait for them. If the background cleanups would exceed
+// cleanupBytesMax, it runs the steps synchronously instead.
 func (s *Service) detach(ctx context.Context, call *lockqueue.Call, step lockqueue.Step, cost int64) {
 	ctx = context.WithoutCancel(ctx)
 	if s.cleanupBytes.Add(cost) > cleanupBytesMax {
@@ -129,8 +130,9 @@ func (s *Service) noteCleanup(err error) {
 	}
 }
 
-// awaitEvent waits until one of the watches has an event, or may have missed one. It fails if the call ends, the member
-// drains, or the client is redirected to another member.
+// awaitEvent waits until one of the watches has an event, or may have missed one. It fails if the call ends, a watch is
+// rejected, or the member stops. It also fails if the member falls behind and gives up the call (see
+// Service.EndWhenBehind).
 func (s *Service) awaitEvent(ctx context.Context, watches []*pb.WatchCreateRequest) error {
 	defer telemetry.CallOf(ctx).Rest()
 	waiting, end := context.WithCancelCause(ctx)
