@@ -130,9 +130,9 @@ func (s *side) ReadOnReady(size int, pool mem.BufferPool) (*[]byte, int, error) 
 	return b, s.take(*b), nil
 }
 
-// await waits until the side's inbox has input. While only one server uses the connection, await reads from the client
-// itself. It may then return the buffer that it took from pool, which the caller can reuse or must put back. The caller
-// holds mu.
+// await waits until s.inbox, the queue of the client's frames for this server, has input. While only one of the two
+// servers (grpc-go and net/http) uses the connection, await reads from the client itself. It may then return the buffer
+// that it took from pool, which the caller can reuse or must put back. The caller holds mu.
 func (s *side) await(size int, pool mem.BufferPool) (*[]byte, error) {
 	c := s.shared
 	for len(s.inbox.data) == 0 {
@@ -169,8 +169,9 @@ func (s *side) take(p []byte) int {
 	return n
 }
 
-// Close implements net.Conn. It also closes the client's connection, unless this server has drained gracefully and the
-// other server is still open.
+// Close implements net.Conn for one of the two servers (grpc-go and net/http) that share the client's connection. It
+// also closes that connection, unless this server has drained after a graceful GOAWAY and the other server is still
+// open.
 //
 // A server that has drained assumes that all its responses have been sent. So Close first waits for any of its frames
 // that are still held back by flow control.

@@ -16,15 +16,16 @@ const (
 	readBytes = 32 << 10
 	// spareBytesMax is the largest buffer that is kept for reuse.
 	spareBytesMax = 512 << 10
-	// creditBytes is the most connection window that a server is granted once both servers share the connection. It
-	// therefore limits how much of that server's DATA can be held back. The credit is renewed as the DATA is sent, without
-	// a round trip to the client.
+	// creditBytes is the most HTTP/2 connection window that grpc-go or net/http is granted once both servers share a
+	// connection. It therefore limits how much of that server's DATA can be held back here, waiting for the client's real
+	// window. The credit is renewed as the DATA is sent, without a round trip to the client.
 	creditBytes = 256 << 10
 	// heldBytesMax limits the memory of the frames that are held back by flow control. Above it, a server that writes DATA
 	// is blocked, which delays all its other frames too.
 	//
-	// The limit is reached in only two cases. The first server may have been granted a larger window before the connection
-	// was split, which cannot be taken back. Or thousands of streams are held, each of which counts as heldStreamBytes.
+	// creditBytes normally keeps the held frames far below this limit, with two main exceptions. A server may have been
+	// granted a larger window while it had the connection to itself, which cannot be taken back. Or thousands of streams
+	// are held, each of which counts as heldStreamBytes.
 	heldBytesMax    = 4 << 20
 	heldStreamBytes = 192
 	// inboxBytes is how much input may be queued for a server before reading from the client pauses. While a server is

@@ -11,9 +11,9 @@ import (
 
 var errBacklog = errors.New("demux: the client sends requests but accepts no responses")
 
-// receive reads from the client once, and passes the frames to the servers' inboxes. It returns the buffer that it has
-// read into, or the error of the read. Invalid input is not returned as an error, but fails the connection. The caller
-// holds mu, which receive unlocks during the read.
+// receive reads from the client once, and passes the frames to the input queues (side.inbox) of grpc-go and net/http.
+// It returns the buffer that it has read into, or the error of the read. Invalid input is not returned as an error, but
+// fails the connection. The caller holds mu, which receive unlocks during the read.
 func (c *shared) receive(size int, pool mem.BufferPool) (*[]byte, error) {
 	c.mu.Unlock()
 	b, n, err := c.client.ReadOnReady(size, pool)

@@ -120,8 +120,9 @@ func (c *shared) release(out *buffer) {
 	}
 }
 
-// settle is called after the window or the held frames have changed. It adds any SETTINGS acknowledgements that are due
-// to out, and grants both servers more window if possible.
+// settle is called after the client's flow-control window has changed, or the frames that are held back until that
+// window allows them. It adds to out any SETTINGS acknowledgements that the client is owed, and grants grpc-go and
+// net/http more window if possible.
 func (c *shared) settle(out *buffer) {
 	if c.shrunk && !c.held.empty() {
 		// The held frames may exceed the client's new, smaller stream window. So they must reach the client before the
