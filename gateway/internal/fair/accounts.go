@@ -19,8 +19,9 @@ type Connection struct {
 	ranges [gateCount]estimate
 
 	mu sync.Mutex
-	// senders has an entry for each client that has waited at a gate, or run a scan, on this connection. There is only one
-	// such client, unless the connection comes from a proxy.
+	// senders has an entry for each client that has waited in the queue of a gate, or run a long read (Gates.Scan), on
+	// this connection. There is usually one such client. There are more if the calls are made as different users, as on a
+	// proxy's connection.
 	senders map[string]*sender
 	closed  bool
 }

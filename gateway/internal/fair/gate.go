@@ -62,12 +62,12 @@ func (g *gate) spawn(system *actors.System) (err error) {
 	return err
 }
 
-// tryPass takes weight from the gate's capacity without waiting, and reports whether it succeeded. It fails if the gate
-// is full or other calls are waiting.
+// tryPass takes weight from the capacity of the gate, a weighted semaphore, without waiting, and reports whether it
+// succeeded. It fails if the gate is full or other calls are waiting.
 //
-// Any call passes while the gate is not full, even if its weight exceeds the remaining capacity. Otherwise a call that
-// weighs more than the whole capacity would wait forever. For example, with 7 of 8 MiB in use, an upload of 2 MiB
-// passes, and the next upload waits.
+// If no call waits and the gate is not full, a call passes even if its weight exceeds the remaining capacity. Otherwise
+// a call that weighs more than the whole capacity would wait forever. For example, with 7 of 8 MiB in use, an upload of
+// 2 MiB passes, and the next upload waits.
 func (g *gate) tryPass(weight int64) bool {
 	for g.waiting.Load() == 0 {
 		used := g.used.Load()
@@ -128,8 +128,9 @@ func (g *gate) free(weight int64) {
 type claim struct {
 	gate         *gate
 	weight, cost int64
-	// queue is the queue to charge. It is nil if the call did not have to wait, because a client is not charged for work
-	// that it does while the gate has free capacity.
+	// queue is the caller's fair queue, which is charged for the call's cost. It is nil if the call found the gate free,
+	// because a client is not charged for work that delays nobody. A scan in Gates.reservedScan is charged although it has
+	// not waited.
 	queue *actors.FairQueue[*ticket]
 }
 

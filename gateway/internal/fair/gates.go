@@ -22,24 +22,26 @@ const (
 	// readsCapacity is the capacity of the gate for reads, for each processor. It is enough for one chunk of a large
 	// range.
 	readsCapacity = int64(1200 * time.Microsecond)
-	// writeWeight is the weight of one operation in a write: the work that the store does for it, one operation after
-	// another. A write's weight is writeWeight for each operation, plus its bytes and the keys that it may scan. It
-	// excludes usage.CallWeight, because the handlers do that work in parallel.
+	// writeWeight is the time that the store, which works sequentially, spends on one operation of a write. A write's
+	// weight, its share of the capacity for writes in flight, is writeWeight for each operation, plus its bytes and the
+	// keys that it may scan. It excludes the fixed cost of a call (usage.CallWeight), because the handlers do that work in
+	// parallel.
 	writeWeight = int64(2 * time.Microsecond)
-	// writeWeightMax limits the weight of one write. A write that raft has lost holds its weight until its timeout, and
-	// other writes pass only once the gate's capacity (see window) has grown beyond that weight. With this limit, that
-	// takes milliseconds.
+	// writeWeightMax limits the weight of one write, which is its share of the capacity for writes in flight. A write that
+	// raft has lost holds its weight until its timeout, and other writes pass only once that capacity (see window) has
+	// grown beyond that weight. With this limit, that takes milliseconds.
 	writeWeightMax = int64(8 * time.Millisecond)
 	// passedMax limits the number of calls that are past a gate at once. It leaves a part of the raft actor's mailbox free
 	// for requests that pass no gate.
 	passedMax = 15 << 10
-	// uploadBytesMin is the size above which a write must also pass the gate for uploads, whose capacity is
-	// uploadsCapacity bytes. That capacity fills one batch of the raft actor. It is also small enough that the uploads of
-	// all members fit into the space that the leader's WAL has preallocated.
+	// uploadBytesMin is the size above which a write must also pass the gate for uploads, a semaphore that limits such
+	// writes in flight to about uploadsCapacity bytes. That capacity fills one batch of the raft actor. It is also small
+	// enough that the uploads of all members fit into the space that the leader's WAL has preallocated.
 	uploadBytesMin  = 4 << 10
 	uploadsCapacity = 8 << 20
-	// scansMin and scansMax bound the capacity of the gate for scans, which otherwise equals the number of processors.
-	// scansMax limits how many responses are being built before memory is reserved for them.
+	// scansMin and scansMax bound how many long reads (see Gates.Scan) run at once, apart from Gates.reservedScan. Between
+	// these bounds, that number equals the number of processors. scansMax limits how many responses are being built before
+	// memory is reserved for them.
 	scansMin, scansMax = 2, 4
 )
 
@@ -54,8 +56,8 @@ type Gates struct {
 	writes, uploads, reads, scans gate
 	clients                       clients
 	window                        window
-	// reservedScan is one extra slot for a scan, for a client that has no other scan. No call ever waits for this slot, so
-	// the gate has no running actor.
+	// reservedScan is one extra slot for a long read (see Gates.Scan), for a client that has no other long read. No call
+	// ever waits for this slot, so it needs no actor to manage a queue.
 	reservedScan gate
 }
 
@@ -63,9 +65,9 @@ type Gates struct {
 func Start(system *actors.System, cfg Config) (*Gates, error) {
 	g := new(Gates)
 	g.writes.resize = func() {
-		// This runs while calls wait and no write ends, so the writes in flight grow older. If the store is idle, these
-		// writes are waiting for their commit, and the window should grow. If the store is busy, they may be waiting for the
-		// store, and admitting more writes would only add to its backlog.
+		// This runs periodically while calls wait, even if no write ends. The limit on writes in flight (see window) grows
+		// with their age. If the store is idle, these writes are waiting for their commit, and the limit should grow. If the
+		// store is busy, they may be waiting for the store, and admitting more writes would only add to its backlog.
 		if cfg.Applying == nil || !cfg.Applying() {
 			g.resizeWindow()
 		}
@@ -148,7 +150,7 @@ func (g *Gates) Read(ctx context.Context, who Caller, ranges bool) (Pass, error)
 //
 // A fair queue cannot interrupt a running scan. If client A fills all slots with scans of 2 s, a scan of client B would
 // be next in the queue, and still wait up to 2 s. So one more slot is reserved for a client that has no other scan
-// running or waiting. B takes that slot at once, and A cannot take it.
+// running or waiting. B takes that slot at once, unless a third client has it. A cannot take it.
 func (g *Gates) Scan(ctx context.Context, who Caller) (Pass, error) {
 	p := newPass(&g.scans, who, usage.CallWeight, true)
 	queue, client := who.queue(&g.scans)

@@ -6,7 +6,7 @@ import (
 )
 
 // applyBacklog is the target amount of work, measured as processing time, for the writes that are committed but still
-// await their response. It is also the smallest size of the window.
+// await their response. It is also the smallest size of the window, which limits the work of all writes in flight.
 const applyBacklog = 2 * time.Millisecond
 
 // window computes how much write work the gate for writes lets into raft at a time.
