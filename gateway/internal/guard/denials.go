@@ -33,7 +33,7 @@ func (permitted rule) decide(p *authactor.Policy, who proto.Identity) error {
 
 // noteDenial records a client's denial for /debug/clients, if only an administrator can fix its cause. Only the last
 // denial of each client is kept. So the following denials are ignored, because they would overwrite a useful record:
-//   - An expired token. The client simply logs in again.
+//   - An expired or otherwise invalid token. The client simply logs in again.
 //   - A request for a debug page. The HTTP response already has the reason, and a browser sends its credentials only
 //     after a first request was denied.
 //   - A call marked with proto.ProbeMetadata, with which clients such as troupectl test their permissions.

@@ -89,9 +89,9 @@ func (g *Guard) ReadTxn(ctx context.Context, r *pb.TxnRequest) (*proto.Result, e
 	}, func() (*proto.Result, error) { return g.cfg.Store.Txn(ctx, r) })
 }
 
-// ReadLease calls run, which reads a lease's keys, once a gate of package fair admits the read. The number of keys
-// determines the gate, and the metrics show which gate was used. So the permission is checked before the keys are
-// counted.
+// ReadLease calls run, which reads a lease's keys, once the read has had its turn in one of the queues of package fair.
+// The number of keys determines the queue, and the metrics show which queue was used. So the permission is checked
+// first, or the metrics would reveal something about another user's lease.
 func (g *Guard) ReadLease(ctx context.Context, id proto.LeaseID, run func() (*proto.Result, error)) (
 	*proto.Result, error) {
 	err := g.require(ctx, clusterWide, "LeaseTimeToLive", func(p *authactor.Policy, who proto.Identity) error {

@@ -13,7 +13,8 @@ import (
 
 // admitted is the user of a long-running call, such as a watch, as of the call's permission check. A client cannot
 // renew the token of an open call, so the call continues when its token expires. The call ends if the user loses the
-// permission, or if the call was admitted by a token and the user's password changes.
+// permission, or if the call was admitted by a token and the user's password changes. A watch that loses its permission
+// is first suspended for a while, in case the permission returns.
 type admitted struct {
 	user    string
 	byToken bool
