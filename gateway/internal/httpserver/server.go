@@ -63,9 +63,10 @@ func (f *Factory) New(handler http.Handler) *http.Server {
 	}
 }
 
-// wrap adds what every HTTP handler needs. It counts the request so that Stop can wait for it, protects the connection
-// from eviction, sets Request.TLS, and puts write deadlines on the response. Unlike Stop, a drain does not wait for
-// probes and debug pages, because probes retry.
+// wrap adds what every HTTP handler needs. It sets Request.TLS, and puts write deadlines on the responses to clients,
+// but not on those to peers. If the connection limit allows, it protects the connection from being closed to make space
+// for a new one. It also counts the request, so that admission.Gateway.Stop can wait for it. The earlier Gateway.Drain
+// does not wait for probes and debug pages, because probes retry.
 func (f *Factory) wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		f.Admission.Pages.Enter()
@@ -112,8 +113,9 @@ func refuseGRPC(w http.ResponseWriter) {
 }
 
 // endRequest is the server's ConnState hook. It acts when net/http keeps a connection open after a response, and runs
-// in that connection's goroutine. If the HTTP/1.1 request was not read to its end, endRequest closes the connection,
-// which could not carry another request but would still count against the connection limit.
+// in that connection's goroutine. If a handler has interrupted the read of an HTTP/1.1 request body (Conn.Spent),
+// endRequest closes the connection, which could not carry another request but would still count against the connection
+// limit.
 func endRequest(accepted net.Conn, state http.ConnState) {
 	c := conn.At(accepted.RemoteAddr())
 	if c == nil || state != http.StateIdle {
