@@ -41,7 +41,8 @@ func (in *Intake) precedesCompaction(r *pb.InternalRaftRequest) bool {
 const unreservedApplyBytes = 2 << 20
 
 // reserveApply reserves the memory that applying a write will need, waits for it if necessary, and returns the reserved
-// bytes. This must happen before the proposal, because every member has to apply a committed write, also after a
+// bytes. It reserves nothing for a write that needs at most unreservedApplyBytes and loads few stored values. The
+// reservation must happen before the proposal, because every member has to apply a committed write, also after a
 // restart.
 func (in *Intake) reserveApply(ctx context.Context, r *pb.InternalRaftRequest, size int, from *admission.Reserver) (
 	int, error) {
@@ -58,8 +59,8 @@ func (in *Intake) reserveApply(ctx context.Context, r *pb.InternalRaftRequest, s
 	if err != nil || changed <= unreservedApplyBytes && loaded == 0 {
 		return 0, err
 	}
-	// loaded is only an estimate, because another branch of the transaction may run. So it can make the write wait, but
-	// never causes the write to be rejected as too large.
+	// loaded, the size of the stored values that the write reads, is only an estimate, because another branch of the
+	// transaction may run. So it can make the write wait, but never causes the write to be rejected as too large.
 	bytes := in.cfg.Admission.WithGuess(0, loaded)
 	if changed > unreservedApplyBytes {
 		bytes = max(bytes, int(changed))
@@ -73,11 +74,12 @@ func (in *Intake) reserveApply(ctx context.Context, r *pb.InternalRaftRequest, s
 
 // checkAgain repeats the checks of quotas and memory after a write has waited. Meanwhile other writes may have used up
 // a quota, or added keys to a range that this write deletes. checkAgain does not wait for other calls to release
-// memory, because the write holds a slot at the gates.
+// memory, because the write already holds a part of the capacity for writes in flight (see package fair).
 //
-// From here on, the reserved bytes count as already allocated. Otherwise a measurement of the process's memory during
-// the apply would count them twice, and the next calls would be rejected. The price is that a measurement before the
-// commit overestimates the free memory, until the next measurement.
+// If the apply needs more than unreservedApplyBytes, its reserved bytes count as already allocated from here on.
+// Otherwise a measurement of the process's memory during the apply would count them twice, and the next calls would be
+// rejected. The price is that a measurement before the commit overestimates the free memory, until the next
+// measurement.
 func (in *Intake) checkAgain(ctx context.Context, r *pb.InternalRaftRequest, from *admission.Reserver,
 	reserved int) error {
 	if err := in.checkQuotas(r); err != nil {

@@ -6,9 +6,10 @@ import (
 	"troupe/gateway/serving"
 )
 
-// redirectOrHold runs before a write is proposed. It may wait for a stalled disk or for a quorum. If this member has
-// lost its quorum, and the client retries at another member, it returns ErrTryElsewhere. For a client that would not
-// retry, it returns nil, so the write is proposed and waits for the request timeout, as in etcd.
+// redirectOrHold runs before a write is proposed. It may wait for a stalled disk or for a quorum. It returns
+// ErrTryElsewhere if this member still has no quorum after a short pause, the other members may have one, and the
+// client is known to retry at another member. If the client would not retry, or no other member could help, it returns
+// nil. Then the write is proposed and waits for the request timeout, as in etcd.
 func (in *Intake) redirectOrHold(ctx context.Context) error {
 	state := in.cfg.State
 	state.AwaitDisk(ctx)

@@ -25,8 +25,8 @@ func (in *Intake) checkQuotas(r *pb.InternalRaftRequest) error {
 }
 
 // CheckQuota rejects a write that would grow the database beyond the backend quota. It then also raises the NOSPACE
-// alarm, which makes every member reject such writes. A write with a cost of 0 always passes, so that clients can free
-// space.
+// alarm, which makes every member reject such writes. cost is the estimated number of bytes that the write adds. A
+// write with a cost of 0, such as a deletion, always passes, so that clients can free space.
 func (in *Intake) CheckQuota(cost int) error {
 	if cost == 0 || in.cfg.QuotaBytes < 0 {
 		return nil

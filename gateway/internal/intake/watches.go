@@ -1,7 +1,7 @@
 package intake
 
 // spareWatches is how many watches a stream may still create while memory is full, so that locks and clients with few
-// watches keep working. So many watches take less memory than the stream itself has already been charged.
+// watches keep working. That many watches take less memory than has already been reserved for the stream itself.
 const spareWatches = 8
 
 // StreamWatches counts the watches that one stream has created while memory was full. It is not safe for concurrent

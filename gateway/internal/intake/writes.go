@@ -136,10 +136,10 @@ func (in *Intake) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.In
 	return result, err
 }
 
-// leaveWhenDone runs in a goroutine after the caller of a write has left. It keeps the write's slot at the gate and its
-// memory until raft is done with the write, and then charges the client for the work. Otherwise a client with short
-// deadlines could put any amount of work into raft without being charged. The gate's window limits the number of these
-// goroutines.
+// leaveWhenDone runs in a goroutine after the caller of a write has left. It keeps the write's memory, and its slot
+// among the writes in flight (pass), until raft is done with the write, and then charges the client for the work.
+// Otherwise a client with short deadlines could put any amount of work into raft without being charged. The limit on
+// writes in flight also limits the number of these goroutines.
 //
 // The wait also ends when the leader changes. A failed leader may have lost the write, and raft would report that only
 // after the request timeout. Other writes must not wait so long for the slot.
