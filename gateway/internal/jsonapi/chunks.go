@@ -19,12 +19,12 @@ import (
 // the last chunk of a value is padded.
 const base64ChunkBytes = 3 << 10
 
-// chunkEncoder converts a large protobuf-encoded response to JSON incrementally. Its output is the same as that of the
-// marshaler format.
+// chunkEncoder converts a large protobuf-encoded response to JSON incrementally. Its output is the same as that of
+// format.Marshal, the package's reflection-based encoder.
 //
 // Decoding a whole response and then marshaling it takes up to eight times the size of the encoding, and a slow client
-// would keep the JSON in memory for minutes. With chunkEncoder, a response never takes more memory than its encoding,
-// which is freed as the client reads.
+// would keep the JSON in memory for minutes. With chunkEncoder, a response takes only a few small buffers besides its
+// encoding, which is freed as the client reads.
 //
 // chunkEncoder iterates over the fields of a large message. It writes each element of a repeated field, and each large
 // field, immediately. It collects the remaining small fields and writes them in the order of their field numbers, which
@@ -33,8 +33,8 @@ const base64ChunkBytes = 3 << 10
 type chunkEncoder struct {
 	from *mem.Reader
 	to   *bufio.Writer
-	// counter is set if only the length of the JSON is needed. It is then the destination of the writer to, and the length
-	// of base64 text is computed without encoding it.
+	// counter is set if only the length of the JSON is needed. The field to then writes into counter, and the length of
+	// base64 text is computed without encoding it.
 	counter *byteCounter
 	scratch []byte
 	// direct is the output buffer that is reused for directEncoder and for base64.

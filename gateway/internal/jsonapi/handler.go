@@ -162,8 +162,8 @@ func (w stepWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 // WriteHeader adds "Connection: close" in these cases:
 //   - An HTTP/1.1 stream of requests fails before its body was read to the end. With HTTP/2 only the stream is reset,
 //     because the header would end a connection that other requests share.
-//   - The gateway wants the client to reconnect.
-//   - The status is 429, and the connection is outside the connection budget.
+//   - The gateway wants the client to reconnect, in the hope that it reaches another member (see Conn.Released).
+//   - The status is 429, and the connection exceeds the member's limit on connections (see Conn.Kept).
 func (w stepWriter) WriteHeader(code int) {
 	if w.http1 && code >= http.StatusBadRequest && w.call.route.ClientStreams && !w.call.body.complete.Load() {
 		w.Header().Set("Connection", "close")

@@ -69,7 +69,8 @@ func (s *stream) SendMsg(m any) error {
 		return nil
 	}
 	// A write to a client that has stopped reading may block even after the call has ended. SendMsg must return then,
-	// because the handler may hold a snapshot and its slot. So the write gets a goroutine of its own.
+	// because the handler may hold a database snapshot, and one of the few slots for downloads. So the write gets a
+	// goroutine of its own.
 	written := make(chan error, 1)
 	go func() {
 		err := s.write(&out)

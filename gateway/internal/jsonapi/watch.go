@@ -22,8 +22,9 @@ type watches struct {
 // trackWatches updates the state of a watch stream. m is a request that was read, a response that was written, or nil
 // for the end of the request body.
 //
-// If the body has exceeded a limit or has requested no watch, trackWatches fails the stream, but only after every
-// create request has had its response. In all other cases the handler decides when the stream ends, as over gRPC.
+// If the body has failed, for example at a size limit, or has requested no watch, trackWatches fails the stream. It
+// does so only after every create request has had its response. A malformed message does not end earlier watches (see
+// outlive). Then, as after a normal end of the body, the handler decides when the stream ends.
 func (c *call) trackWatches(m protobuf.Message) {
 	if c.route.method != pb.Watch_Watch_FullMethodName {
 		return
