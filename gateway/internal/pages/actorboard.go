@@ -116,8 +116,9 @@ func (l Limit) Awaited() string {
 	return strings.ReplaceAll(what, "_", " ")
 }
 
-// Reached reports whether this limit is causing calls to be rejected. client_bytes counts as reached before it is full,
-// because the connection that holds the most memory is rejected that early.
+// Reached reports whether this limit is causing calls to be rejected. client_bytes, the limit on the memory of all
+// requests and responses, counts as reached at 77 %. That is where the connection that holds the most memory begins to
+// have its calls rejected.
 func (l Limit) Reached() bool {
 	if l.Name == "client_bytes" {
 		return float64(l.Open) >= 0.77*float64(l.Bound)

@@ -8,9 +8,9 @@ import (
 	"troupe/actors"
 )
 
-// jobStuck is the condition shown for an actor that has a stuck background job, but is not stuck in a turn and has no
-// full mailbox. Package actors reports such an actor as Stuck. The pages show a separate condition, because the actor
-// still handles its messages.
+// jobStuck is the condition shown for an actor that has a stuck background job, but is not stuck in its message handler
+// and has no full mailbox. Package actors reports such an actor as Stuck. The pages show a separate condition, because
+// the actor still handles its messages.
 const jobStuck = "job stuck"
 
 // jobView is one running background job of an actor.
@@ -55,8 +55,9 @@ func (h *history) jobSums(sums []actors.JobSums) []jobSumsView {
 	return views
 }
 
-// conditionName returns the name of a condition for the pages. For actors.Stuck it returns jobStuck if the cause is a
-// job and not the actor's current turn. busySince is when that turn began.
+// conditionName returns the name under which the pages show an actor's condition. For actors.Stuck it returns jobStuck
+// if the cause is a background job, and not the actor's message handler. busySince is when the running call of that
+// handler began.
 func conditionName(c actors.Condition, busySince, now time.Time) string {
 	turn := actors.Stats{BusySince: busySince}
 	if c == actors.Stuck && turn.Condition(now) != actors.Stuck {

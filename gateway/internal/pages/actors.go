@@ -64,8 +64,9 @@ func (p *Pages) selectActors(kind string, top, limit int) *actorsView {
 	return &v
 }
 
-// writeText writes the plain-text form of /debug/actors. It has the health summary, a table with a line for each
-// mailbox lane, the running jobs, totals for the kinds whose actors are not all shown, and the gateway's load.
+// writeText writes the plain-text form of /debug/actors. It has the health summary, the cluster's problems, a table
+// with a line for each lane (priority class) of each mailbox, the recent stalls, the running background jobs, totals
+// for the kinds whose actors are not all shown, and the gateway's load.
 func (v *actorsView) writeText(w io.Writer) {
 	_, _ = fmt.Fprintln(w, v.Health.Summary)
 	if len(v.ClusterProblems) > 0 {

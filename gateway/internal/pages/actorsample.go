@@ -123,9 +123,9 @@ func (h *history) actor(key subject, s *actors.Stats, condition actors.Condition
 		if previous != nil {
 			lane.Overflowed = h.rate(overflow(laneAt(previous, i)), overflow(l))
 		}
-		// An overflow since the previous sample worsens the condition, even if the queue has drained since. Drops and resyncs
-		// are normal with a slow client, so they count only as Strained. A rejection is an error for the sender, and counts
-		// as Full.
+		// A mailbox overflow since the previous sample worsens the actor's condition, even if the queue has drained since.
+		// With a slow client it is normal that messages are dropped, or replaced by a marker to resynchronize. So those count
+		// only as Strained. A rejection is an error for the sender, and counts as Full.
 		switch {
 		case lane.Overflowed == nil || *lane.Overflowed == 0:
 		case l.Rejected > 0:

@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	// stallMin is the duration of a mailbox wait or of a turn from which a kind of actor counts as stalled. Package actors
-	// uses the same threshold to report a running turn as stuck.
+	// stallMin is the delay from which a kind of actor counts as stalled. The delay is a message's wait in the mailbox, or
+	// the duration of a turn, in which the actor handles one batch of messages. Package actors uses the same threshold to
+	// report a running turn as stuck.
 	stallMin       = time.Second
 	stallsShownMax = 4
 )
@@ -50,8 +51,9 @@ type periodView struct {
 // handled in it wait for its end.
 func (p periodView) delay() float64 { return max(p.Wait, p.Turn) }
 
-// stallView is a series of consecutive periods in which a kind of actor had a delay of at least stallMin. Seconds and
-// Depth are the maximum delay and queue depth in those periods.
+// stallView is a series of consecutive sampling periods (actors.PeriodLength) in which a kind of actor had a delay of
+// at least stallMin, in its mailbox or in handling its messages. Seconds and Depth are the maximum delay and queue
+// depth in those periods.
 type stallView struct {
 	Kind    string  `json:"kind"`
 	Seconds float64 `json:"seconds"`

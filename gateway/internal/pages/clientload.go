@@ -62,8 +62,8 @@ type clusterLoadView struct {
 	Missing []string `json:"missing"`
 }
 
-// sampleClusterLoad adds up the load of all members. It returns a cost of 0 for the cache, because it spends most of
-// its time waiting for peers and not on the CPU.
+// sampleClusterLoad adds up the load of all members. Its second result, the CPU time from which cache.get derives a
+// sample's lifetime, is 0, because the function spends most of its time waiting for peers and not on the CPU.
 func (p *Pages) sampleClusterLoad() (*clusterLoadView, time.Duration) {
 	loads := []*clusterview.MemberLoad{{Name: clusterview.Name(p.self()), Report: p.Load()}}
 	if p.cluster != nil {

@@ -38,8 +38,9 @@ const (
 		"lease, so it needs the whole prefix."
 )
 
-// remedyFor returns the remedy for a denial under the current policy p. Its commands never grant the root role. They
-// never add a user either, because the user may have been deleted on purpose.
+// remedyFor returns the troupectl commands and the notes that tell an administrator how to allow the denied call d,
+// given the current users and roles p. The commands never grant the root role. They never add a user either, because
+// the user may have been deleted on purpose.
 func remedyFor(d usage.Denial, p *authactor.Policy) remedy {
 	r := remedy{Commands: []string{}, Notes: []string{}}
 	switch {

@@ -30,8 +30,9 @@ type denialView struct {
 
 type denialsShown []denialView
 
-// viewDenials returns each client's last denial. It runs for every request and is not cached with the other samples,
-// because a cached list would still be shown after `auth disable`, when anybody may read the page.
+// viewDenials returns each client's last call that was denied for lack of a user or a permission. It runs for every
+// request and is not cached like the rest of /debug/clients, because a cached list would still be shown after `auth
+// disable`, when anybody may read the page.
 func (p *Pages) viewDenials() (_ denialsShown, authEnabled bool) {
 	denials, policy := p.cfg.Guard.Denials()
 	views := denialsShown{}

@@ -100,8 +100,8 @@ func parseKeyspaceQuery(query url.Values) (q storeactor.KeyspaceQuery, err error
 	return q, err
 }
 
-// scan runs a keyspace query. Only one scan runs at a time, so that all queries together use at most a quarter of a
-// core. A Depth or Top of 0 selects the default.
+// scan reads all keys that q selects, and reports the space that each prefix uses. Only one scan runs at a time, so
+// that all queries together use at most a quarter of a core. A Depth or Top of 0 selects the default.
 func (p *Pages) scan(ctx context.Context, q storeactor.KeyspaceQuery) (*keyspaceView, error) {
 	defer p.scans.Add(-1)
 	if p.scans.Add(1) > 1+keyspaceWaitersMax {
@@ -206,8 +206,9 @@ func (v *keyspaceView) WhyEmpty() string {
 // Open returns the relative URL of the level below a prefix.
 func (v *keyspaceView) Open(within []byte) string { return v.link(within, 0, false) }
 
-// Link returns the relative URL of the same scan with its depth changed by step. It returns "" if the new depth is over
-// the maximum, or too shallow to split the scanned prefix.
+// Link returns the relative URL of the same keyspace report with its depth changed by step. The depth is the number of
+// leading key segments by which keys are grouped. Link returns "" if the new depth is over the maximum, or too shallow
+// to split the scanned prefix.
 func (v *keyspaceView) Link(step int) string {
 	q := v.query
 	switch depth := q.Depth + step; {

@@ -14,10 +14,12 @@ import (
 // CORS headers only tell the browser which pages may read a response, and by default all pages may. Even with --cors,
 // any page can write to etcd, because a browser sends a simple POST without a preflight request. So a troupe member
 // rejects:
-//   - A request that can write, if it comes from a page that is neither the member's own nor allowed by --cors.
-//   - A browser's request that reaches a loopback address under a host name other than localhost. A site that has
-//     pointed its own domain at that address (DNS rebinding) would pass for the member's own page. On other addresses
-//     the member cannot tell which names are its own, unless --host-whitelist lists them.
+//   - A request that can write, if it comes from a page that is neither the member's own nor allowed by --cors. Without
+//     --cors, pages on localhost are allowed.
+//   - A browser's request for one of dataPaths that reaches a loopback address without TLS, under a host name that is
+//     neither localhost nor listed in --host-whitelist. A site that has pointed its own domain at that address (DNS
+//     rebinding) would pass for the member's own page. On other addresses the member cannot tell which names are its
+//     own, unless --host-whitelist lists them. This check is skipped if --cors allows the request's origin, or is "*".
 //
 // Programs other than browsers send no Origin, or the member's own origin, so they may use any host name.
 

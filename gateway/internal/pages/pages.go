@@ -105,7 +105,7 @@ func (p *Pages) self() *proto.Member {
 }
 
 // A sample is cached for sampleLifetimeFactor times as long as it took to compute, and at least for sampleLifetimeMin.
-// So sampling uses at most 5 % of a core, however many viewers there are.
+// So each cache spends at most 5 % of a core on sampling, however many viewers there are.
 const (
 	sampleLifetimeMin    = 400 * time.Millisecond
 	sampleLifetimeFactor = 19
