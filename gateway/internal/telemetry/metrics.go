@@ -126,9 +126,10 @@ func (m *Recorder) ObserveRange(took time.Duration, err error) {
 	m.ranges.WithLabelValues(strconv.FormatBool(err == nil)).Observe(took.Seconds())
 }
 
-// CountClient counts a call of kind "unary" or "stream" by the API version that its client has sent. A version that
-// exceeds clientVersionsMax or clientVersionBytesMax counts as "unknown". A version that is not valid UTF-8 cannot be a
-// label value, and makes CountClient return ErrInvalidClientVersion.
+// CountClient counts a call of kind "unary" or "stream" by the API version that its client has sent. A version counts
+// as "unknown" if it is longer than clientVersionBytesMax, or if it is new and clientVersionsMax versions have been
+// seen already. A version that is not valid UTF-8 cannot be a label value, and makes CountClient return
+// ErrInvalidClientVersion.
 func (m *Recorder) CountClient(ctx context.Context, kind string) error {
 	version := versionUnknown
 	if values := metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataClientAPIVersionKey); len(values) > 0 {

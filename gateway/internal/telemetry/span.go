@@ -26,8 +26,9 @@ import (
 // queued spans.
 const spanTextBytesMax = 512
 
-// namedWaitMin is the shortest wait for which a span names the responsible actor. Turns records no shorter turns, so a
-// shorter wait for the WAL would wrongly be attributed to raft.
+// namedWaitMin is the shortest wait for which a tracing span names the responsible actor. That actor is found from the
+// times at which actors were busy (see Turns), and shorter busy times are not recorded. So a shorter wait for the WAL
+// would wrongly be attributed to raft.
 const namedWaitMin = 20 * time.Millisecond
 
 // Trace exports the span of a call that has ended, if the call is sampled for tracing. Like the log of slow requests, a

@@ -25,8 +25,8 @@ func (c *Call) keepLongest(w wait) {
 // waitedLong reports whether the longest wait is long enough to explain the call's duration.
 func (c *Call) waitedLong() bool { return c.longest.took > c.Took()/10 }
 
-// WaitedAt records that the call has waited for an actor. If actor is AtCommit or AtCommitOrApply, the wait must have
-// ended at the same time as the most recent phase.
+// WaitedAt records that the call has waited for an actor. actor may also be AtCommit or AtCommitOrApply, which stand
+// for waits that involve several actors. Such a wait must have ended at the time of the most recent EndPhase.
 func (c *Call) WaitedAt(actor string, took time.Duration) { c.keepLongest(wait{actor, took, c.last}) }
 
 // WaitedForEntry records the phase that has just ended as two waits: one until the commit of the call's entry, and one
@@ -43,7 +43,8 @@ func (c *Call) WaitedForEntry(took time.Duration, committed time.Time) {
 
 // waitedAt returns the name of the actor that caused a wait. Entries are not tracked from actor to actor, because that
 // would slow down every write. So a wait that involves several actors is attributed to raft/wal or to the store only if
-// that actor was busy with long turns during more than half of the wait.
+// that actor was busy during more than half of the wait. Only the time that it spent on slow batches of messages counts
+// (see actors.System.BusyBetween).
 func (m *Recorder) waitedAt(w wait) string {
 	busy := func(actor string) bool {
 		return m.Turns != nil &&
