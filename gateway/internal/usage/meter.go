@@ -90,7 +90,8 @@ func (m *Meter) Record(now time.Duration, client string, on *Connection, key []b
 }
 
 // prefixesOf returns a key's first path segment as root, and its first two segments as prefix. If the key has fewer
-// segments, the result ends at the key's last slash. Only the first nameBytesMax bytes of the key are considered.
+// segments, the result ends at the key's last slash. For a key without a slash, both results are noPrefix. Only the
+// first nameBytesMax bytes of the key are considered.
 func prefixesOf(key []byte) (root, prefix []byte) {
 	key = key[:min(len(key), nameBytesMax)]
 	first := 2 + bytes.IndexByte(key[1:], '/')

@@ -11,9 +11,10 @@ const buckets, slots = 64, 8
 // table counts the load of the busiest names (clients or key prefixes) in a fixed amount of memory. Each bucket uses
 // the Space-Saving algorithm.
 //
-// A new name takes the slot with the lowest rank, and inherits that rank. If it started from rank 0, a flood of names
-// that each occur once would keep evicting a busy name before its second call. With the inherited rank, any name with
-// over an eighth of its bucket's weight keeps a slot.
+// A slot's rank is the weight (cost) of the calls that were counted in it. A new name takes the slot with the lowest
+// rank, and inherits that rank. If it started from rank 0, a flood of names that each occur once would keep evicting a
+// busy name before its second call. With the inherited rank, any name with over an eighth of its bucket's weight keeps
+// a slot.
 //
 // The counts that are reported are not inherited. So they can be too low, but never include the calls of another name.
 type table [buckets]bucket

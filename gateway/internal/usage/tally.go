@@ -18,8 +18,8 @@ type Counts struct {
 	Waited time.Duration
 }
 
-// Weight combines calls, scanned keys and bytes into one cost, in about nanoseconds of CPU time. The gates of package
-// fair use it to order clients, and the reports use it to rank them.
+// Weight combines calls, scanned keys and bytes into one cost, in about nanoseconds of CPU time. Package fair uses it
+// to decide which waiting client goes next, and the reports of /debug/clients use it to rank clients.
 func Weight(calls, keys, bytes int64) int64 { return calls*CallWeight + keys*keyWeight + bytes }
 
 // weight is the single figure by which names are ranked.
@@ -35,8 +35,8 @@ func (c *Counts) add(more *Counts) {
 	c.Waited += more.Waited
 }
 
-// name is a client name or a key prefix, which is valid only during a call. Names are compared by hash. The zero value
-// means that there is no name.
+// name is a client name or a key prefix. Its text is borrowed, and is valid only until Meter.Record returns. Names are
+// compared by hash. The zero value means that there is no name.
 type name struct {
 	hash uint64
 	text []byte
