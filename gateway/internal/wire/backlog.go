@@ -7,7 +7,8 @@ import (
 )
 
 // backlogBytesMax is how many bytes of small responses a watch stream may queue in gRPC before it waits for them to be
-// written. backlogBytesMaxFew applies instead while few streams are open.
+// written. backlogBytesMaxFew applies instead while so few streams are open that memory is no concern (see
+// admission.Gateway.FewStreams).
 const (
 	backlogBytesMax    = 4 << 10
 	backlogBytesMaxFew = 32 << 10

@@ -7,8 +7,8 @@ import (
 	"troupe/proto"
 )
 
-// Responses splits a watch frame at its Boundaries, and yields the revision and the encoded events of each resulting
-// response. The yielded slice is valid only until the next iteration.
+// Responses splits f, a batch of encoded watch events, at the offsets in f.Boundaries, and yields the revision and the
+// encoded events of each resulting response. The yielded slice is valid only until the next iteration.
 func Responses(f *upstream.WatchFrame) iter.Seq2[proto.Revision, [][]byte] {
 	return func(yield func(proto.Revision, [][]byte) bool) {
 		var events [][]byte

@@ -104,8 +104,9 @@ func readStatus(err error) error {
 }
 
 // read returns a message's bytes, which the caller must free, also after an error. If single is set, read also waits
-// for the end of the input, as a part of the same admission.Upload. Otherwise a client that stalled just before the end
-// of its input could not be interrupted, and would keep its memory.
+// for the end of the input, as a part of the same admission.Upload, through which the gateway interrupts a large
+// request that stalls. Otherwise a client that stalled just before the end of its input could not be interrupted, and
+// would keep its memory.
 func (in *Request) read(from transportStream, length int, single bool) (data mem.BufferSlice, err error) {
 	if length <= frameBytes {
 		data, err = from.Read(length)

@@ -172,9 +172,9 @@ func Send(stream grpc.ServerStream, m any) error {
 	return err
 }
 
-// KeyCount returns the number of keys that the range or deletion in has found or deleted, according to its response
-// out. It returns 0 for a put or a transaction, and -1 for other requests. It parses only small responses. For a large
-// response it returns out.Count.
+// KeyCount returns the number of keys that a Range has found or a DeleteRange has deleted. in is the request, and out
+// is its response. It returns 0 for a put or a transaction, and -1 for other requests. It parses only small responses.
+// For a large response it returns out.Count.
 func KeyCount(in protobuf.Message, out *Response) int64 {
 	var field protowire.Number
 	switch in.(type) {
