@@ -39,13 +39,13 @@ type Call struct {
 	failedCleanups int
 }
 
-// place is a call's information about its lease's key in the queue. It is the zero value before the call has joined the
-// queue, and after the key is gone.
+// place is a call's information about its lease's key in the queue, which consists of the keys under the name of the
+// lock or election. It is the zero value before the call has joined the queue, and after the key is gone.
 type place struct {
 	// created is the key's create revision.
 	created int64
-	// written is the revision of this call's last write to the key. The call may withdraw the key only while that is the
-	// key's ModRevision. If written is 0, the call must not withdraw the key.
+	// written is the revision of this call's last write to the key. If the call fails, it may withdraw (delete) the key
+	// only while that is the key's ModRevision. If written is 0, the call must not withdraw the key.
 	written int64
 	// createdBehind is set if this call has created the key while another key was in the queue.
 	createdBehind bool
@@ -131,8 +131,9 @@ func (c *Call) onFound(r Result) Step {
 	return c.ownOrReadPosition(c.joined)
 }
 
-// noteWrite records this call's write to a key that another call has created. If the caller has left meanwhile, the
-// write does not entitle the call to withdraw the key (rule 3 in the package comment).
+// noteWrite records this call's write to a key that another call has created. If the client has stopped waiting
+// meanwhile, this call may be older than the other call, which still needs the key. The write then does not entitle
+// this call to delete the key when it fails (rule 3 in the package comment).
 func (c *Call) noteWrite(r Result) {
 	c.place.written = 0
 	if r.Left == nil {

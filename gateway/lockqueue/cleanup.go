@@ -10,9 +10,9 @@ import (
 	"troupe/storeactor"
 )
 
-// A cleanup, which withdraws the key or revokes the lease, is retried after a failure, with a delay that doubles each
-// time. The delays add up to 53 s, which is longer than elections, restarts and most leases. If all attempts fail, the
-// key is deleted when its lease ends.
+// A cleanup deletes the key, or revokes the lease, of a failed Lock or Campaign call. After a temporary failure it is
+// retried, with a delay that doubles up to cleanupDelayMax. The delays add up to 53 s, which is longer than elections,
+// restarts and most leases. If all attempts fail, the key is deleted when its lease ends.
 const (
 	cleanupsMax       = 12
 	cleanupDelayFirst = 100 * time.Millisecond
@@ -73,8 +73,9 @@ func (c *Call) onRevoked(r Result) Step {
 	return c.repeatCleanup(r.Err)
 }
 
-// withdraw returns the step that deletes the call's key from the queue, under rule 2 in the package comment. It skips
-// that step if the transaction would certainly delete nothing.
+// withdraw returns the step that deletes the key of a failed call from the lock's queue, provided that no other call
+// can depend on that key (rule 2 in the package comment). It skips that step if the transaction would certainly delete
+// nothing.
 func (c *Call) withdraw() Step {
 	p := c.place
 	if p.written == 0 || p.first && !p.createdBehind {

@@ -32,8 +32,9 @@ func (q queue) join(value []byte, lease int64) *pb.TxnRequest {
 	}
 }
 
-// changeValue returns a transaction that sets the key's value if the key's ModRevision is still modified. Otherwise the
-// transaction only reads the key. So it cannot overwrite the value of a later call, however late it is applied.
+// changeValue returns a transaction that sets the key's value if the key's ModRevision still equals the parameter
+// modified. Otherwise the transaction only reads the key. So it cannot overwrite the value of a later call, however
+// late it is applied.
 func (q queue) changeValue(modified int64, value []byte, lease int64) *pb.TxnRequest {
 	txn := onlyIf(q.modifiedAt(modified), putOp(&pb.PutRequest{Key: q.key, Value: value, Lease: lease}))
 	txn.Failure = []*pb.RequestOp{q.ownOp()}
@@ -45,9 +46,10 @@ func (q queue) readPosition(created int64) *pb.TxnRequest {
 	return &pb.TxnRequest{Success: []*pb.RequestOp{q.ownOp(), rangeOp(q.ahead(created))}}
 }
 
-// withdrawal returns a transaction that deletes the key if rule 2 in the package comment allows that. Its second
-// operation reads the key, to show whether the key still exists. The transaction has no put, so it also works during a
-// NOSPACE alarm.
+// withdrawal returns a transaction that deletes the key of a failed call, under rule 2 in the package comment. The
+// call's own write must be the last write to the key. Also, the key must not be first in the queue, unless the call has
+// created it behind another key. The transaction's second operation reads the key, to show whether the key still
+// exists. The transaction has no put, so it also works during a NOSPACE alarm.
 func (q queue) withdrawal(p place) *pb.TxnRequest {
 	deletion := deleteOp(q.key)
 	if !p.createdBehind {
