@@ -3,7 +3,8 @@ package serving
 import "sync/atomic"
 
 // Clients counts the calls and streams of this member's clients, whether or not the member can serve them. Raft uses
-// the counts to decide which member should lead. Health probes and status calls are not counted.
+// the counts to decide which member should lead. Health probes, status calls, snapshots and the maintenance of this
+// member are not counted.
 type Clients struct {
 	calls atomic.Uint64
 	open  atomic.Int64

@@ -18,10 +18,10 @@ func (s *State) EndWhenBehind(end context.CancelCauseFunc) (stop func() bool) {
 	return context.AfterFunc(s.KeepingUp(), func() { end(ErrTryElsewhere) })
 }
 
-// EndRenewalsWhenBehind is EndWhenBehind for a keepalive stream. If the member is already behind when the stream opens,
-// the stream is ended only after the request timeout, and not at once. Renewals are forwarded to the leader, so they
-// work on a member that is behind. A client that has no other endpoint thus keeps its leases, however far away the
-// leader is.
+// EndRenewalsWhenBehind ends a keepalive stream with ErrTryElsewhere once the member is behind, which means that it
+// cannot keep up with the cluster. If the member is already behind when the stream opens, the stream is ended only
+// after the request timeout, and not at once. Renewals are forwarded to the leader, so they work on a member that is
+// behind. A client that has no other endpoint thus keeps its leases, however far away the leader is.
 func (s *State) EndRenewalsWhenBehind(end context.CancelCauseFunc) (stop func() bool) {
 	if !s.Behind() {
 		return s.EndWhenBehind(end)
@@ -30,8 +30,8 @@ func (s *State) EndRenewalsWhenBehind(end context.CancelCauseFunc) (stop func() 
 }
 
 // LimitWait runs wait, which waits for an index to be applied on behalf of a call that started at began. LimitWait
-// fails with ErrTimeout once the call has lasted for the request timeout. It fails with ErrTryElsewhere if the member
-// is behind, or has found no quorum since its start, and Redirects holds for the call.
+// fails with ErrTimeout once the call has lasted for the request timeout. It fails with ErrTryElsewhere if the call
+// should be sent to another member (see Redirects), and this member either cannot keep up with the cluster or is Alone.
 func (s *State) LimitWait(ctx context.Context, began time.Time, wait func(context.Context) error) error {
 	if err := s.refuseIfAlone(ctx); err != nil {
 		return err

@@ -17,8 +17,9 @@ const transferWait = 200 * time.Millisecond
 const (
 	// TicksPerElection is the number of ticks in an election timeout.
 	TicksPerElection = 4
-	// QuorumLostTicks is the number of ticks without a confirmation after which the quorum counts as lost, if raft has no
-	// leader. It is more than two election timeouts, the time within which an election starts.
+	// QuorumLostTicks is the number of ticks (see TicksPerElection) without a successful ReadIndex after which the quorum
+	// counts as lost, if raft has no leader or the WAL's disk is stalled. It is more than two election timeouts, the time
+	// within which an election starts.
 	QuorumLostTicks = 10
 )
 
@@ -41,8 +42,9 @@ func (s *State) register(end context.CancelCauseFunc, outlastsQuorum bool) (remo
 	return func() { s.streams.Delete(stream) }
 }
 
-// Shed ends the registered streams with ErrNoLeader. Streams from EndWithoutLeader are ended only once LeaderLost is
-// true. The member actor calls Shed at each tick while the quorum is lost.
+// Shed ends the streams that were registered with EndWithoutQuorum or EndWithoutLeader, with ErrNoLeader. The latter
+// are ended only once LeaderLost is true. A stream that was opened after the quorum was lost is spared for an election
+// timeout. The member actor calls Shed at each tick while the quorum is lost.
 func (s *State) Shed() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -64,8 +66,9 @@ func (s *State) quorumLost() bool { return s.published.Load().QuorumLost }
 func (s *State) LeaderLost() bool { return s.published.Load().LeaderLost }
 
 // RequireLeader returns ErrNoLeader if no leader can be reached. It is for calls whose client has required a leader. It
-// first waits briefly, because a leadership transfer leaves every member without a leader for a moment. The wait takes
-// at most half of the time until the call's deadline, so that the client gets the error in time to try another member.
+// first waits briefly, because a leadership transfer leaves every member without a leader for a moment. It fails at
+// once if no leader is known and the quorum already counts as lost. The wait takes at most half of the time until the
+// call's deadline, so that the client gets the error in time to try another member.
 func (s *State) RequireLeader(ctx context.Context) error {
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
@@ -113,9 +116,9 @@ func (s *State) AwaitLeader(ctx context.Context) proto.MemberID {
 	return s.cfg.Raft.Status().Leader
 }
 
-// readIndex gets a read index from raft. While the quorum is lost, a call for which Redirects holds fails after half an
-// election timeout, so that its client retries at the next endpoint. The call does not fail at once, because clients
-// would then spin and use up their retries when no member has a quorum.
+// readIndex gets a read index from raft. While the quorum is lost, a call that should be sent to another member (see
+// Redirects) fails after half an election timeout, so that its client retries at the next endpoint. The call does not
+// fail at once, because clients would then spin and use up their retries when no member has a quorum.
 func (s *State) readIndex(ctx context.Context) (proto.Index, error) {
 	if !s.quorumLost() || !s.Redirects(ctx) {
 		index, err := s.cfg.Raft.ReadIndex(ctx)
@@ -148,9 +151,10 @@ func (s *State) afterFunc(d time.Duration, f func()) (stop func() bool) {
 	return s.cfg.Clock.AfterFunc(d, f)
 }
 
-// Linearize waits until this member has applied every write that was acknowledged before the call, for at most the
-// request timeout. It calls confirmed after raft has returned the read index, and before it waits for that index to be
-// applied.
+// Linearize waits until this member has applied every write that was acknowledged before the call. It normally waits
+// for at most the request timeout. Waits for a stalled disk or for the member's start can add to that time, and a call
+// that should be sent to another member (see Redirects) fails sooner. Linearize calls confirmed after raft has returned
+// the read index, and before it waits for that index to be applied.
 func (s *State) Linearize(ctx context.Context, confirmed func()) error {
 	if s.Behind() && s.Redirects(ctx) {
 		return ErrTryElsewhere

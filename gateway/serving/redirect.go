@@ -24,8 +24,9 @@ import (
 // There are three exceptions:
 //   - If this member's disk is full and another member may serve, every client is redirected. etcd exits on a full
 //     disk, which also moves all clients that have another endpoint.
-//   - If this member will never catch up, because it is detached, damaged or stopping, every client is redirected. The
-//     member must then accept no write, even if no other member is left.
+//   - If this member is behind and will never catch up, every client is redirected. That is so if its files are no
+//     longer at their path (Detached), if it cannot use its database (Damaged), or if it is stopping. The member must
+//     then accept no write, even if no other member is left.
 //   - The member's own calls, such as probes and backups, never wait, because they are retried anyway. They are
 //     recognized by having no gRPC metadata.
 func (s *State) Redirects(call context.Context) bool {
@@ -59,9 +60,9 @@ var repeatsWhenUnavailable = []string{
 	pb.Auth_UserList_FullMethodName, pb.Auth_RoleGet_FullMethodName, pb.Auth_RoleList_FullMethodName,
 }
 
-// earlyRefusal returns the error for a redirected read that fails early with the error reason. That is usually reason
-// itself. But clientv3 treats some reads as writes, such as a read-only transaction or a login, and would return reason
-// to the application instead of trying the next endpoint. Those calls get ErrTryElsewhere.
+// earlyRefusal returns the error for a read that fails early so that its client tries another member. That is usually
+// the parameter reason. But clientv3 treats some reads as writes, such as a read-only transaction or a login, and would
+// return reason to the application instead of trying the next endpoint. Those calls get ErrTryElsewhere.
 func earlyRefusal(call context.Context, reason error) error {
 	if method, _ := grpc.Method(call); Follows(call) && !slices.Contains(repeatsWhenUnavailable, method) {
 		return ErrTryElsewhere
@@ -93,9 +94,10 @@ func (s *State) IfRedirected(call context.Context, end context.CancelCauseFunc) 
 	}
 }
 
-// RedirectWhenBehind ends a call with ErrTryElsewhere once the member is behind and Redirects is true, unless stop is
-// called first. While the member is behind, it checks Redirects again after every election timeout, because a member
-// that only lags now may later fill its disk or lose its files.
+// RedirectWhenBehind ends a call with ErrTryElsewhere once the member cannot keep up with the cluster and the call
+// should be sent to another member (see Redirects), unless stop is called first. While the member is behind, it checks
+// Redirects again after every election timeout, because a member that only lags now may later fill its disk or lose its
+// files.
 func (s *State) RedirectWhenBehind(call context.Context, end context.CancelCauseFunc) (stop func() bool) {
 	w := &behindWatch{state: s, call: call, end: end}
 	w.arm()
@@ -137,8 +139,8 @@ func (w *behindWatch) stop() bool {
 }
 
 // AwaitDisk makes a call wait while the WAL's disk is stalled, for at most the request timeout. It returns at once if
-// Redirects is true for the call. Without the wait, raft would reject the call immediately, although the disk may
-// recover in time.
+// the call should be sent to another member instead (see Redirects). Without the wait, raft would reject the call
+// immediately, although the disk may recover in time.
 func (s *State) AwaitDisk(call context.Context) {
 	stalled := func() bool { return s.cfg.Raft.Status().DiskStalledTicks > 0 }
 	if !stalled() || s.Redirects(call) {

@@ -11,17 +11,19 @@ import (
 // before it has found a quorum, so on etcd the calls to a starting member fail after this time.
 const connectTimeout = 20 * time.Second
 
-// Alone reports whether the member has found no quorum since its start, and is not ready. It then serves only local
-// calls, which are calls that need no other member.
+// Alone reports whether a starting member, which is not ready yet, serves local calls, which are calls that need no
+// other member. The member actor allows that if the member has found no leader for QuorumLostTicks, and its data may be
+// served without a quorum.
 func (s *State) Alone() bool { return s.published.Load().Alone && !s.Ready() }
 
-// AwaitReady makes a call wait until the member is ready. It fails if the member is draining. The gateway's limits on
-// concurrent calls bound the number of waiting calls.
+// AwaitReady makes a call wait until the member is ready, which means that it has caught up after its start. It fails
+// if the member is draining its calls before a stop. The gateway's limits on concurrent calls bound the number of
+// waiting calls.
 //
 // If the member is alone, because it has found no quorum since its start, there are three cases:
 //   - A call for which local returns true needs no other member, and proceeds.
-//   - A call for which Redirects is true fails with ErrTryElsewhere after half an election timeout. The pause keeps a
-//     client with no other endpoint from using up its retries while the cluster starts.
+//   - A call that should be sent to another member (see Redirects) fails with ErrTryElsewhere after half an election
+//     timeout. The pause keeps a client with no other endpoint from using up its retries while the cluster starts.
 //   - Any other call fails with ErrTryElsewhere after connectTimeout, if another member may serve it.
 func (s *State) AwaitReady(ctx context.Context, local func() bool) error {
 	if !s.Ready() {
@@ -61,8 +63,9 @@ func (s *State) awaitReadyOrAlone(ctx context.Context, local func() bool) error 
 	}
 }
 
-// refuseIfAlone is for a call that AwaitReady has let pass as local, but that turns out to need a quorum. If the member
-// is alone, it waits or fails as AwaitReady does for other calls, for at most the request timeout.
+// refuseIfAlone is for a call that AwaitReady has let pass because it seemed to need no other member, but that turns
+// out to need a quorum. If the member has found no quorum since its start (see Alone), the call waits or fails as
+// AwaitReady does for other calls, for at most the request timeout.
 func (s *State) refuseIfAlone(ctx context.Context) error {
 	if !s.Alone() {
 		return nil

@@ -11,7 +11,8 @@ const redirectsPerRequestTimeout = 50
 
 // AwaitQuorum holds back a write, before it is proposed, while this member has no leader or has lost its quorum. It
 // returns nil when the write should be proposed. It returns ErrTryElsewhere if the quorum is still lost after a short
-// pause. Call it only for a client that retries the write after that error.
+// pause. It returns nil without waiting if the other members cannot have a quorum either, if the WAL's disk is full or
+// stalled, or if the member is draining. Call it only for a client that retries the write after that error.
 //
 // The write must wait here and not in raft. Raft would also hold the write, or forward it to a leader that never gets
 // it. But raft could not give the write back to be retried at another member.
