@@ -48,8 +48,9 @@ type asking struct {
 // round.
 func (c *core) trusted() bool { return c.now < c.trustedUntil }
 
-// ask begins a round if a request is waiting for one. On a slow network, the new round may start while earlier rounds
-// are in flight, so that no request has to wait for two rounds in a row.
+// ask begins a ReadIndex round, which confirms this member's leadership, if a lease request is waiting for one. The new
+// round may start while earlier rounds are in flight, so that on a slow network a request need not wait for two rounds
+// in a row. Such overlapping rounds are at least c.trust/roundsPerTrustMax apart.
 func (c *core) ask() {
 	if len(c.next) > 0 && (len(c.out) == 0 || c.now-c.out[len(c.out)-1].began >= c.trust/roundsPerTrustMax) {
 		c.beginRound()
