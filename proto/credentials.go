@@ -1,8 +1,8 @@
 package proto
 
 // The gRPC metadata keys with which a client sends its user name and password to a member that cannot issue a token,
-// because the member has no quorum or is behind. Such a member accepts these credentials for calls that change no key.
-// etcd ignores them.
+// because the member is starting, has no quorum or is behind. Such a member accepts these credentials only for calls
+// that stay on that member and change no key. etcd ignores them.
 const (
 	UserMetadata     = "troupe-user-bin"
 	PasswordMetadata = "troupe-password-bin"

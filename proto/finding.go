@@ -42,8 +42,9 @@ func FindingKinds() []FindingKind {
 		RolledBack, BehindBackup, OtherTimeline, Removed}
 }
 
-// Finding is the record of a fault that a check has detected in one of a member's files. The code that detects a fault
-// reports the Finding to the member actor, which stores it, counts it, and decides how the member reacts.
+// Finding is the record of a fault in a member's data, such as a corrupt file, or of another fact that concerns that
+// data, such as the member's removal (see FindingKind). The code that detects a fault reports the Finding to the member
+// actor, which stores it, counts it, and decides how the member reacts.
 type Finding struct {
 	Kind FindingKind `json:"kind"`
 	// File is the path of the faulty file. Place is the position in the file, such as "byte 8192", or "" if unknown.

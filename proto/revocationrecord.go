@@ -11,8 +11,8 @@ const (
 	revocationIndexBytes = 8
 )
 
-// RevocationID returns the ID of the RevocationRecord with this text. The ID is a hash of the text, so if several
-// members publish the same text, only one record is added.
+// RevocationID returns the ID of a RevocationRecord, which holds revocations of client certificates encoded as text.
+// The ID is a hash of the text, so if several members publish the same text, only one record is added.
 func RevocationID(text string) string {
 	sum := sha256.Sum256([]byte(text))
 	return hex.EncodeToString(sum[:revocationIDBytes])

@@ -21,9 +21,10 @@ const publicationField = 1000
 
 // StoredMember is the value that is stored for a member in the members bucket.
 //
-// The settings are stored inside this record so that they cannot become outdated. A program that does not support the
-// Settings field, such as etcd, drops the field whenever the member publishes its attributes again. A restore rewrites
-// all members, and drops the field too. So a database contains either a member's latest settings, or none.
+// The member's published settings, mainly those of its continuous backup, are stored inside this record so that they
+// cannot become outdated. A program that does not support the Settings field, such as etcd, drops the field whenever
+// the member publishes its attributes again. A restore rewrites all members, and drops the field too. So a database
+// contains either a member's latest settings, or none.
 type StoredMember struct {
 	Member
 	Settings *MemberSettings `json:"troupe,omitempty"`
@@ -126,9 +127,10 @@ func (r *Revocations) All() map[string]RevocationRecord {
 	return r.Records
 }
 
-// WithoutSettings returns the started members whose settings are unknown. Either such a member runs etcd or an earlier
-// troupe, which publishes no settings, or this database was being written by such a program when the member published
-// its settings.
+// WithoutSettings returns the started members whose published backup settings (MemberSettings) are unknown. If
+// SharesSettings is false, no member has settings. Otherwise such a member usually runs etcd or an earlier troupe,
+// which publishes no settings, or this database was being written by such a program when the member published its
+// settings.
 func (m *Membership) WithoutSettings() (ids []MemberID) {
 	for _, member := range m.Members {
 		if len(member.ClientURLs) > 0 && m.Settings[member.ID] == nil {
@@ -150,8 +152,9 @@ func (m *Membership) MembersWithStore(store string) (ids []MemberID) {
 
 // KeyAgreement returns the backup encryption keys that are in force for an object store, or nil.
 //
-// The result is nil while any member's settings are unknown. The operator may have replaced the keys while a member ran
-// a program that publishes no settings. The stored keys could then be the old keys, which may have leaked.
+// The result is nil while the backup settings of any started member are unknown (see WithoutSettings). The operator may
+// have replaced the keys while a member ran a program that publishes no settings. The stored keys could then be the old
+// keys, which may have leaked.
 func (m *Membership) KeyAgreement(store string) *KeyAgreement {
 	ids := m.MembersWithStore(store)
 	if len(ids) == 0 || len(m.WithoutSettings()) > 0 {
