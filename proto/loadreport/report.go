@@ -38,8 +38,8 @@ type Row struct {
 	// Member.
 	Agent  string `json:"user_agent,omitempty"`
 	Member string `json:"member,omitempty"`
-	// For a client or a connection, Mostly is the key prefix that accounts for over half of the row's weight. For a
-	// prefix, it is the client that does. It may be empty.
+	// For a client or a connection, Mostly is the key prefix that accounts for over half of the row's load, as measured by
+	// Rates.Weight. For a prefix, it is the client that does. It may be empty.
 	Mostly string `json:"mostly,omitempty"`
 	Rates
 }
