@@ -4,9 +4,9 @@ import (
 	"troupe/raftactor/internal/limits"
 )
 
-// LimitMemory overrides Config.Memory while raft runs. A bound of zero restores the configured value. The effective Log
-// is at most half of Backlog, and Proposals cannot rise above its default, or its configured value if that is higher.
-// Raft truncates its in-memory log in its next turn, at the latest after one tick.
+// LimitMemory overrides Config.Memory while raft runs. A bound of zero restores the configured value. If m.Backlog is
+// set, the effective Log is at most half of it. Proposals cannot rise above its default, or its configured value if
+// that is higher. Raft truncates its in-memory log when it next handles messages, at the latest after one tick.
 //
 // LimitMemory never blocks, so an actor may call it.
 func (c *Client) LimitMemory(m Memory) { c.memory.Set(m) }

@@ -45,7 +45,8 @@ func SnapshotConfIsWrong(r *Recovered, db DatabaseState) bool {
 }
 
 // CheckOldEtcd returns an error for a data directory of etcd 3.5 or older in two cases. Either the directory's v2 store
-// has different members than db, or the v2 store has keys and troupe has never served from the directory.
+// has different members than db, or the v2 store has keys that troupe would lose. A key does not count if an earlier
+// release of troupe has already served from the directory despite that key.
 func CheckOldEtcd(d Disk, snapDir string, r *Recovered, db DatabaseState) error {
 	return recovery.CheckOldEtcd(d, snapDir, r, db)
 }
@@ -66,7 +67,7 @@ func LatestMembers(r *Recovered, db DatabaseState) *proto.Membership {
 
 // ForceAlone makes this member the only member of its cluster, as etcd's --force-new-cluster does, and updates r. It
 // returns the removed members, which must never run again. The entries up to the index keep are preserved even if they
-// are not committed, unless they would cost this member its vote.
+// are not committed, unless they would leave this member removed or a learner.
 func ForceAlone(l *Log, r *Recovered, applied, keep proto.Index, m *proto.Membership) ([]proto.MemberID, error) {
 	recovery.KeepThrough(r, keep, applied, m)
 	return recovery.ForceAlone(l, r, applied, m)

@@ -35,9 +35,10 @@ type Transport interface {
 
 // Receive passes a message from another member to raft. It never blocks, and may drop the message.
 //
-// Forwarded proposals share the normal lane of raft's mailbox with the requests of this member's clients. All other
-// messages go into the control lane, where client requests cannot displace them. They may fill only a part of that
-// lane, so that the completion messages of the wal and store actors always fit.
+// Raft's mailbox has two lanes, which are queues with separate limits. Forwarded proposals share the normal lane with
+// the requests of this member's clients. All other messages go into the control lane, where client requests cannot
+// displace them. They may fill only a part of that lane, so that the completion messages of the wal and store actors
+// always fit.
 func (c *Client) Receive(m *raftpb.Message) {
 	if err := logentry.ValidateMessage(m, c.Status().Member); err != nil {
 		if c.invalidRate.Sample(zerolog.WarnLevel) {

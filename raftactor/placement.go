@@ -24,8 +24,9 @@ func (c *Client) Placement() proto.Placement {
 	return proto.Placement{}
 }
 
-// OthersMayHaveQuorum reports whether the other members may be able to form a quorum without this member. It is false
-// if the cluster has fewer than three voters, or while too many of the other voters are known to be down.
+// OthersMayHaveQuorum reports whether the other members may be able to form a quorum without this member. That is so if
+// the other voters that are not known to be down are a majority of all voters. So on a voter it is always false if the
+// cluster has fewer than three voters.
 func (c *Client) OthersMayHaveQuorum() bool { return c.placement.elsewhere.Load() }
 
 func (cfg *Config) placement() raftcore.PlacementConfig {

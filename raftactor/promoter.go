@@ -16,8 +16,9 @@ import (
 // ErrLearnerReadOnly refuses the promotion of a read-only learner.
 var ErrLearnerReadOnly = errors.New("cannot promote a learner that runs with --learner-role=read-only")
 
-// AskLearner fetches a learner's policy. It is called on the raft actor's goroutine, and must not block. It must call
-// answer exactly once, from any goroutine. If the learner did not report a policy, it passes the zero policy.
+// AskLearner fetches a learner's policy, the settings that determine whether and when the leader promotes it. It is
+// called on the raft actor's goroutine, and must not block. It must call answer exactly once, from any goroutine. If
+// the learner did not report a policy, it passes the zero policy.
 type AskLearner func(learner proto.Member, answer func(proto.LearnerPolicy))
 
 // promoter runs the promotion planner inside the raft actor. Each decision is thus proposed in the same turn in which

@@ -38,9 +38,9 @@ type Snapshots struct {
 	meter    *walactor.Meter
 	// receiving is held while a snapshot is being received, so that only one incoming snapshot takes disk space at a time.
 	receiving sync.Mutex
-	// taken is the index of the last received snapshot that raft may have accepted. If the member has lost its state
-	// machine, that snapshot is not installed, and its file stays for the next start. The file is deleted when the second
-	// snapshot after it arrives.
+	// taken is the index of the last received snapshot that raft may have accepted. If the member cannot use its database
+	// (see Client.LoseMachine), that snapshot is not installed, and its file stays for the next start. The file is deleted
+	// once raft has accepted a later snapshot, and yet another one arrives.
 	taken proto.Index
 }
 
