@@ -10,8 +10,8 @@ import (
 )
 
 // Identity implements File. It hashes the file's inode number and birth time, which a copy cannot preserve. If the file
-// system has no birth times, it hashes the file handle, which includes the inode's generation number. The device number
-// is left out, because it can change at a reboot.
+// system has no birth times, it hashes the file handle, which includes the inode's generation number. If there are no
+// file handles either, it returns 0. The device number is left out, because it can change at a reboot.
 func (o *osFile) Identity() (Identity, error) {
 	fd := int(o.Fd())
 	const fields = unix.STATX_INO | unix.STATX_BTIME

@@ -117,8 +117,8 @@ func (d *Pinned) pinned(dir string) *os.File {
 	return d.dirs[filepath.Clean(dir)]
 }
 
-// at runs a system call on path. If path is a pinned directory or is directly inside one, call gets that directory's
-// descriptor and a name relative to it. Otherwise call gets AT_FDCWD and path.
+// at runs a system call on path. If path is one of the directories that Pin holds open, or is directly inside one, call
+// gets that directory's descriptor and a name relative to it. Otherwise call gets AT_FDCWD and path.
 func (d *Pinned) at(operation, path string, call func(dir int, name string) error) error {
 	dir := d.pinned(path)
 	name := "."
@@ -165,8 +165,8 @@ func (d *Pinned) open(path string, flags int) (file *os.File, err error) {
 	return file, err
 }
 
-// fullIfDeleted adds ENOSPC to the error of a write that has failed because a pinned directory is being deleted. Full
-// then returns true for the error, so the member handles it like a full disk.
+// fullIfDeleted adds ENOSPC to the error of a write that has failed because the WAL or snapshot directory, which Pin
+// holds open, is being deleted. Full then returns true for the error, so the member handles it like a full disk.
 func (d *Pinned) fullIfDeleted(path string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) && d.pinned(filepath.Dir(path)) != nil {
 		return fmt.Errorf("%w, which counts as %w", err, unix.ENOSPC)
