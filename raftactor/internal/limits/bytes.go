@@ -56,8 +56,9 @@ func (b Bytes) LogBytes() uint64 {
 		return uint64(configured)
 	}
 	bytes := cmp.Or(b.Live.log.Load(), configured)
-	// Applied entries count toward the backlog limit, so let them use at most half of it. If they filled it, a follower
-	// would drop every append that arrives while it is applying the previous append.
+	// Applied entries count toward Memory.Backlog, the limit on a follower's whole in-memory log, so let them use at most
+	// half of it. If they filled it, a follower would drop every append that arrives while it is applying the previous
+	// append.
 	if backlog := b.Live.backlog.Load(); backlog > 0 {
 		bytes = min(bytes, backlog/2)
 	}

@@ -19,8 +19,9 @@ const (
 	// ForwardedBytesMax limits the proposals that other members have forwarded and that raft has not accepted yet.
 	ForwardedBytesMax = 2 * TurnBytesMax
 	// CommittedBytesMax is raft's MaxCommittedSizePerReady, the size of the entries that were handed to the apply actor
-	// and that the store has not published yet. It limits what the apply actor and the store's mailbox can hold. It is the
-	// size of four append messages, which keeps the store busy while the next message is filled.
+	// and that the store has not yet applied and made visible to reads. It limits what the apply actor and the store's
+	// mailbox can hold. It is the size of four append messages, which keeps the store busy while the next message is
+	// filled.
 	CommittedBytesMax = 4 << 20
 	// ApplyGapMax is the number of committed entries that may wait to be applied before new proposals are rejected. etcd
 	// uses the same value.
@@ -31,9 +32,9 @@ const (
 	// ApplyGapTracked is added to ApplyGapMax and ApplyGapPriorityMax for proposals from the gateway. The gateway limits
 	// its writes in flight itself, to fewer than this number.
 	ApplyGapTracked = 16_000
-	// BatchesOutstandingMax is the number of batches that may have been handed to the apply actor but not yet been
-	// published by the store. Entries that are committed meanwhile wait in raft, and then form one batch. A higher limit
-	// would only make the batches smaller.
+	// BatchesOutstandingMax is the number of batches that may have been handed to the apply actor but that the store has
+	// not yet applied and made visible to reads. Entries that are committed meanwhile wait in raft, and then form one
+	// batch. A higher limit would only make the batches smaller.
 	BatchesOutstandingMax = 4
 	// ProposalsPendingMax limits the number of proposals that wait for their response. It is higher than what ApplyGapMax
 	// lets through, so it is reached only when there is no leader or the disk is slow.
@@ -42,9 +43,10 @@ const (
 	// over 40 requests of the default maximum size.
 	ProposalsPendingBytesMax = 64 << 20
 	// ProposalsOwnMax is how many of the member's own proposals may be pending, in addition to the proposals of clients.
-	// Own proposals are bound to a term: revocations of expired leases, lease checkpoints and alarms. They have a separate
-	// limit so that clients cannot keep a lease alive by flooding the member with writes. leaseactor has at most a few
-	// hundred pending at a time.
+	// Own proposals are those that a leader makes for its current term (see Client.ProposeInTerm): revocations of expired
+	// leases, lease checkpoints, automatic compactions, and changes of the cluster version or the downgrade state. They
+	// have a separate limit so that clients cannot keep a lease alive by flooding the member with writes. leaseactor has
+	// at most a few hundred pending at a time.
 	ProposalsOwnMax = 1024
 	// ProposalsOwnBytesMax is the additional byte limit for the member's own proposals (see ProposalsOwnMax), which are
 	// small.
@@ -57,10 +59,11 @@ const (
 	// ReadsWaitingMax limits the linearizable reads that wait for a ReadIndex round.
 	ReadsWaitingMax = 65_536
 
-	// InboxControlMessagesMax limits the messages in the control lane of raft's mailbox. Completion messages must always
-	// fit. There is one for each turn of the wal actor, up to BatchesOutstandingMax from the store, one for each conf
-	// change in those batches, and one checkpoint every 100 ms. All of those senders stop making progress while raft does
-	// not handle its mailbox, so their messages cannot pile up.
+	// InboxControlMessagesMax limits the messages in the control lane of raft's mailbox, the queue that clients' requests
+	// cannot fill. Completion messages, with which other actors report finished work, must always fit. There is one for
+	// each batch of the wal actor, up to BatchesOutstandingMax from the store, one for each conf change in those batches,
+	// and one checkpoint every 100 ms. All of those senders stop making progress while raft does not handle its mailbox,
+	// so their messages cannot pile up.
 	InboxControlMessagesMax = 65_536
 	// InboxPeerControlMax is the depth of the control lane beyond which messages from peers are dropped.
 	InboxPeerControlMax = 4096
@@ -111,22 +114,26 @@ const (
 	// LogBytesAlone replaces LogBytesMax while no live follower needs the applied entries, if the member has no peers or
 	// serves lagging followers from its WAL.
 	LogBytesAlone = 2 << 20
-	// RecentBytesMin is the size of the entries that the leader always sends from its WAL, instead of a snapshot, to a
-	// member that etcd would still serve from memory. It applies however low the quota and Config.CatchUpBytes are, unless
-	// the latter is 0. A short interruption must not cause a snapshot.
+	// RecentBytesMin is the size of the entries that the leader sends from its WAL, if the WAL has them, instead of a
+	// snapshot. That holds for a member that lacks at most Config.CatchUpEntries entries, which etcd would still send from
+	// memory. It applies however low the quota and Config.CatchUpBytes are, unless the latter is 0. A short interruption
+	// must not cause a snapshot.
 	RecentBytesMin = 8 << 20
 	// SnapshotBytesMin is the minimum size that is assumed for a snapshot when its cost is compared with sending entries.
 	// Even the snapshot of a tiny database takes round trips and syncs.
 	SnapshotBytesMin = 1 << 20
 	// CatchUpBytesMin is the size of the entries that the leader prefers to send from its WAL, instead of a snapshot, to a
-	// follower that etcd would still serve from memory. The default --max-wals keeps that much.
+	// follower that lacks at most Config.CatchUpEntries entries, which etcd would still send from memory. A lower
+	// Config.CatchUpBytes takes precedence, unless the follower has stayed live while it fell behind, or has just been
+	// sent a snapshot. The default --max-wals keeps CatchUpBytesMin of entries.
 	CatchUpBytesMin = 256 << 20
 	// CatchUpBytesEtcd limits the entries that are sent from the WAL to an etcd member that returns after an absence. That
 	// member needs about three times as much memory for them.
 	CatchUpBytesEtcd = 64 << 20
 
 	// ReadRetryPart divides the request timeout to give the time after which a ReadIndex round without a response is sent
-	// again. It matches etcd, which retries after 500 ms with a request timeout of 7 s.
+	// again. That time is at most an election timeout. The divisor matches etcd, which retries after 500 ms with a request
+	// timeout of 7 s.
 	ReadRetryPart = 14
 	// BurstAppends is the number of appends waiting for the disk from which raft considers itself in a burst of writes.
 	BurstAppends = 4
