@@ -17,8 +17,8 @@ import (
 // if the users and roles differ between the two points, the operator must choose.
 //
 // The code compares the two states, and does not scan the entries between them. That also finds a change that happened
-// in a gap of the backup, or after an earlier restore. And to get the latest state, it needs to read only the newest
-// base backup and the segments after it.
+// in a period that the continuous backup does not cover, or after an earlier restore. And to get the latest state, it
+// needs to read only the newest base backup and the segments after it.
 
 // Users selects where a restore takes the users, the roles and the state of authentication from: the restore point or
 // the latest state. The empty value means that the operator has not chosen.
@@ -41,9 +41,10 @@ func (u Users) Check() error {
 // differencesShownMax limits how many differences the error of askForUsers lists.
 const differencesShownMax = 30
 
-// RestoreCluster is Restore for a database that will serve clients. If the users and roles at the target differ from
-// the latest ones, users decides which to keep, and an empty choice is an error. all must have every chain of the
-// backup, including those that were not passed to Choose.
+// RestoreCluster is Restore for a database that will serve clients. If the users and roles at the restore point of p
+// differ from the latest ones in the backup, users decides which to keep, and an empty choice is an error. all must
+// have every chain (unbroken series of base backups and log segments) of the backup, including those that Choose did
+// not get when it made p.
 func (r Replayer) RestoreCluster(ctx context.Context, p Plan, all []*continuous.Chain, users Users, path string,
 	read func(*Store) error) (Result, error) {
 	if p.target.Latest() || users == UsersOfRestorePoint {
@@ -110,9 +111,10 @@ type latestAccess struct {
 	sameTimeline bool
 }
 
-// latestTimeline returns the timeline that has the present users, and whether it is the timeline of the plan's target.
-// The result is the target's timeline, unless a restored cluster has replaced it. A newer cluster that was started
-// empty, perhaps by mistake, is ignored, because it did not inherit the users.
+// latestTimeline returns the timeline that has the present users, and whether it is the timeline that p restores from.
+// A timeline is the part of the backup that holds the past of one cluster. The result is the backup's newest timeline,
+// if that is unambiguous, began with a restore, and has data that can be restored. Otherwise it is p's timeline. A
+// newer cluster that was started empty, perhaps by mistake, is ignored, because it did not inherit the users.
 func latestTimeline(p Plan, all []*continuous.Chain) (h continuous.Timeline, same bool) {
 	hasTarget := func(h continuous.Timeline) bool {
 		return slices.ContainsFunc(h, func(c *continuous.Chain) bool { return c.Name == p.starts[0].chain.Name })
@@ -126,8 +128,9 @@ func latestTimeline(p Plan, all []*continuous.Chain) (h continuous.Timeline, sam
 }
 
 // readLatestAccess returns the latest users and roles. It replays the end of the backup into a temporary database at
-// path, and removes that database afterwards. The result is nil if nothing later than the target can be read.
-// Corruption in the backup only causes a warning, because it may be the very reason for restoring an earlier point.
+// path, and removes that database afterwards. The result is nil if p's target is known to be at the end of the backup,
+// or if the replay finds no usable base backup or crashes. Corruption in the backup only causes a warning, because it
+// may be the very reason for restoring an earlier point.
 func (r Replayer) readLatestAccess(ctx context.Context, p Plan, all []*continuous.Chain, path string) (
 	_ *latestAccess, err error) {
 	h, same := latestTimeline(p, all)

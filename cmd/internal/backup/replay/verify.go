@@ -48,8 +48,9 @@ func (v *Verification) note(err error) error {
 	return nil
 }
 
-// Verify reads every object of a chain's spans. It replays from each base backup to the next, and compares the result
-// with that next base backup. It uses a temporary database at path, and removes it afterwards.
+// Verify checks the parts of a chain that can be restored (Chain.Spans). A chain is one unbroken series of base backups
+// and log segments. Verify replays from each base backup to the next, and compares the result with that next base
+// backup. It uses a temporary database at path, and removes it afterwards.
 //
 // Faults in the backup are listed in the Verification. An error means that Verify could not finish.
 func (r Replayer) Verify(ctx context.Context, chain *continuous.Chain, path string) (Verification, error) {
@@ -106,8 +107,8 @@ func (v *verification) span(ctx context.Context, s span) error {
 	return nil
 }
 
-// untilIdleBase returns s cut off at the base backup s.Bases[next], if that has the same index as the base backup from.
-// Otherwise it returns s unchanged.
+// untilIdleBase returns s, a range of base backups and log segments, cut off at the base backup s.Bases[next], if that
+// has the same raft index as the base backup from. Otherwise it returns s unchanged.
 //
 // A replay stops only when it reads an entry beyond its target, and an idle cluster's segments have no entries. Without
 // the cut, the replay from each base backup of an idle cluster would read all later segments.
@@ -120,9 +121,10 @@ func (s span) untilIdleBase(from *continuous.Header, next int) span {
 	return s
 }
 
-// interval verifies one base backup and the segments up to the next. If replayed is not nil, it is the digest of the
-// previous replay, and interval compares the base backup with it. interval then runs the playback r, and returns the
-// digest at r's target. The digest is nil if r runs to the end of the span.
+// interval verifies one base backup, which the replay r starts from, and the log segments up to the next base backup.
+// If replayed is not nil, it is the Digest (checksums) of the database that the previous replay produced, and interval
+// compares the base backup with it. interval then runs r, and returns the Digest of the resulting database. It returns
+// a nil Digest if r has no next base backup as its target.
 func (v *verification) interval(ctx context.Context, r *playback, replayed *Digest) (*Digest, error) {
 	if replayed != nil {
 		own, err := r.store.Digest(ctx)
