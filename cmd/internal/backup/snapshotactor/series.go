@@ -110,11 +110,12 @@ func seriesID(ctx context.Context, f snapshotfile.StateFile) (string, error) {
 	return id, f.Write(ctx, []byte(id+"\n"))
 }
 
-// memberNames returns all member names under which this data directory has saved backups, and adds the present name to
-// f. There can be several, because a member that is named after its host may get a new name at each boot.
+// memberNames returns the member names under which this data directory has saved backups, up to the last namesMax. The
+// file f stores them, and memberNames adds the present name to it. There can be several names, because a member that is
+// named after its host may get a new name at each boot.
 //
-// openSeries matches files by these names as well as by the series ID. Matching by the ID alone would also match a file
-// that an operator has renamed with a prefix in order to keep it.
+// openSeries matches files by these names as well as by the data directory's random ID (series.id). Matching by the ID
+// alone would also match a file that an operator has renamed with a prefix in order to keep it.
 func memberNames(ctx context.Context, f snapshotfile.StateFile, present string) ([]string, error) {
 	text, err := f.Read()
 	if err != nil {
