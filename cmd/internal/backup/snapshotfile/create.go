@@ -14,7 +14,8 @@ import (
 )
 
 // Create writes a backup file at path. It calls build to create the database in a temporary directory; build need not
-// sync it. Create never replaces an existing file, and leaves nothing behind after a failure.
+// sync it. Create fails if path exists. The file appears at path only when it is complete, and the temporary directory
+// is removed after a failure too.
 func Create(ctx context.Context, path string, build func(database string) error, progress Progress) (
 	info Info, err error) {
 	if err := requireAbsent(path); err != nil {

@@ -56,7 +56,8 @@ func (o *RestoreOptions) members(ctx context.Context) (members []proto.Member, s
 
 // settleVoters checks a member list that came from a configuration file against the membership in the database. The
 // list must have exactly the names and URLs of the database's voters. It may also contain the database's learners.
-// settleVoters removes those from o.InitialCluster, because a restore would make them voters.
+// settleVoters removes those from o.InitialCluster, because a restore would make them voters. It returns an error if
+// the member to restore is itself such a learner.
 //
 // The check is needed because each member's file keeps the list from that member's first start, unless someone updates
 // it. Suppose m1 started alone, and m2 and m3 were added later. The file of m1 then lists only m1, and the file of m2

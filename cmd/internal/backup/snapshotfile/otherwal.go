@@ -30,8 +30,9 @@ func joinOtherWAL(path string, db raftactor.DatabaseState, source walmatch.Sourc
 	return log, warning, err
 }
 
-// ownWAL returns the WAL in dir, which lies beside the database. It returns nil if dir is empty, or if the WAL is
-// unreadable or is left over from an earlier cluster.
+// ownWAL returns the WAL in dir, which lies beside the database. It returns nil if dir is "", or if the WAL is
+// unreadable. It also returns nil for a leftover of an earlier cluster, which is a WAL that contradicts db and has a
+// different cluster ID than other.
 func ownWAL(dir string, db raftactor.DatabaseState, other raftactor.LogMeta) *raftactor.Recovered {
 	if dir == "" {
 		return nil

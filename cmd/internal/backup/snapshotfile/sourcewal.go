@@ -81,7 +81,8 @@ func walBeside(path string) (string, error) {
 }
 
 // applySourceWAL applies a WAL's entries to database, which is a copy of the member's database file source. The WAL is
-// only read. If source is a backup file, it is complete already, and applySourceWAL returns nil.
+// only read. If source is a backup file, it is complete already. applySourceWAL then returns nil, or an error if the
+// operator has asked for a WAL to be applied.
 func (o *RestoreOptions) applySourceWAL(ctx context.Context, source, database string, info Info, members int) (
 	*SourceWAL, error) {
 	required := o.requiresWAL()
@@ -169,7 +170,10 @@ func (o *RestoreOptions) readSourceWAL(source, dir string, db raftactor.Database
 // The commit index is written to the WAL late, so the last acknowledged writes lie after the recorded commit index. If
 // the member was the only voter, it would commit all of those entries, so they can be applied. In a larger cluster, one
 // member's WAL does not distinguish them from writes that no quorum accepted, so the operator must choose with
-// --wal-entries.
+// --wal-entries if the WAL has such writes.
+//
+// The operator must also choose if the new cluster has several members and the WAL has writes that the database lacks,
+// unless --source-wal-dir is set. All new members must start with the same data.
 func (o *RestoreOptions) applyEntries(ctx context.Context, database, dir string, wal *raftactor.Recovered,
 	db raftactor.DatabaseState, members int) (*SourceWAL, error) {
 	sole, err := raftactor.SoleVoter(wal, db)

@@ -23,8 +23,9 @@ func checkStoredFinding(path, copied string) error {
 		return err
 	}
 	dataDir := filepath.Dir(filepath.Dir(snapDir))
-	// Use the WAL beside the database to decide which findings apply. Only that WAL shows which member the database
-	// belongs to. The WAL that was passed to the restore may be another member's.
+	// Use the WAL beside the database to decide which of the faults recorded in member/findings apply to this database.
+	// Only that WAL shows which member the database belongs to. The WAL that was passed to the restore may be another
+	// member's.
 	stored, _, err := walmatch.Dir{Disk: disk.ReadOnly(), Data: dataDir}.Findings()
 	damage, _ := stored.Of(proto.DatabaseDamaged)
 	if err != nil || damage.Evidence == "" {
