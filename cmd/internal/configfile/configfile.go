@@ -134,7 +134,8 @@ func stringsOf(section string, items goyaml.MapSlice) (entries []Entry) {
 
 func (f *File) warn(text string) { f.Warnings = append(f.Warnings, "--config-file "+f.Path+": "+text) }
 
-// foldKeys converts all keys of a JSON object to lower case, because etcd matches keys regardless of case.
+// foldKeys converts the keys of a JSON object to lower case, down to a nesting depth of levels, because etcd matches
+// keys regardless of case.
 //
 // If a key occurs in two spellings, foldKeys follows etcd. The spelling that is last in byte order wins, unless its
 // value is null. If both values are objects, they are merged.
