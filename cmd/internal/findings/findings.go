@@ -74,8 +74,9 @@ func (l List) Without(kind proto.FindingKind) List {
 // With is WithOwned for a finding whose owner is unknown.
 func (l List) With(f proto.Finding, at time.Time) List { return l.WithOwned(f, Owner{}, at) }
 
-// WithOwned returns a copy of l in which f replaces any earlier finding of the same kind. If f has no Evidence, it
-// inherits the Evidence of the earlier finding, unless that finding is known to belong to another member.
+// WithOwned returns a copy of l in which the fault record f replaces any earlier finding of the same kind. If f has no
+// Evidence, by which a later check recognizes the same fault, f inherits the Evidence of the earlier finding, unless
+// that finding is known to belong to another member.
 func (l List) WithOwned(f proto.Finding, owner Owner, at time.Time) List {
 	if earlier, found := l.Of(f.Kind); found && f.Evidence == "" && !earlier.Owner.Differs(owner) {
 		f.Evidence = earlier.Evidence
@@ -88,8 +89,8 @@ func (l List) WithOwned(f proto.Finding, owner Owner, at time.Time) List {
 	return append(l.Without(f.Kind), Stored{f, at.UTC().Truncate(time.Second), owner})
 }
 
-// slot is the content of one half of the file. Slots with an even Sequence are stored in the first half, and those with
-// an odd Sequence in the second.
+// slot is the content of one half of the file member/findings. Slots with an even Sequence are stored in the first
+// half, and those with an odd Sequence in the second.
 type slot struct {
 	Sequence uint64 `json:"sequence"`
 	Findings List   `json:"findings"`
@@ -132,10 +133,11 @@ func Update(d disk.Disk, dataDir string, change func(List) List) error {
 	return d.SyncDir(filepath.Dir(Path(dataDir)), disk.CreateDir)
 }
 
-// update stores the result of change in the older slot. It reports whether the findings have changed or the file has
-// grown.
+// update passes the stored findings to change, and stores a different result in the older slot. The file consists of
+// two slots, which hold the last two versions of the findings. update reports whether the findings have changed or the
+// file has grown.
 //
-// Before that, update writes the file's present content back, padded to its full size, and syncs it. If an earlier sync
+// First, update writes the file's present content back, padded to its full size, and syncs it. If an earlier sync
 // failed, the newer slot may be only in the page cache. The older slot would then be the only one on disk, and it must
 // not be overwritten until the newer slot is safe.
 func update(file disk.File, change func(List) List) (changed bool, err error) {
@@ -165,9 +167,9 @@ func writeSynced(file disk.File, content []byte, offset int64) error {
 	return file.Sync(disk.Open)
 }
 
-// readSlots returns the content of both slots, and the size of the file. If the file is too short, the content is
-// padded with spaces. Writing those spaces allocates the disk space, whereas a hole or an unwritten extent can need new
-// space when it is filled later.
+// readSlots returns the content of both slots, which are the two fixed-size halves of the file, and the size of the
+// file. If the file is too short, the content is padded with spaces. Writing those spaces allocates the disk space,
+// whereas a hole or an unwritten extent can need new space when it is filled later.
 func readSlots(file disk.File) (content []byte, size int, err error) {
 	content = make([]byte, 2*slotBytes)
 	size, err = file.ReadAt(content, 0)
