@@ -26,12 +26,13 @@ func IsDamage(err error) bool {
 	return errors.As(err, &lost) || errors.Is(err, raftactor.ErrLogDamaged) || errors.Is(err, storeactor.ErrFileDamaged)
 }
 
-// confirm takes an error of Match, and wraps it in a lostError if it proves that data has been lost. If the WAL
-// directory of another member, or an outdated copy of the files, can explain the mismatch, confirm returns err
-// unchanged.
+// confirm takes an error of Match, which means that wal and db contradict each other. It wraps the error in a lostError
+// if the error proves that data has been lost. If the WAL directory of another member, or an outdated copy of the
+// files, can explain the mismatch, confirm returns err unchanged.
 func (d Dir) confirm(err error, wal *raftactor.Recovered, db raftactor.DatabaseState) error {
 	// etcd may apply an entry before it has synced the entry to the WAL, so etcd's database can be ahead of its WAL
-	// without any loss. That is a sign of corruption only if troupe wrote the WAL, which wal.Noted shows.
+	// without any loss. That proves a loss only if troupe wrote the WAL (wal.Noted), and the WAL's end was cut off
+	// (wal.Repaired) or is known to have been later (wal.OriginalLast).
 	lost := errors.Is(err, raftactor.ErrFileAheadOfLog) && wal.Noted && (wal.Repaired || wal.OriginalLast > 0)
 	if errors.Is(err, raftactor.ErrFileBehindLog) {
 		var failure error
@@ -51,9 +52,10 @@ const LostSyncedEvidence = "synced records are missing"
 
 // checkRefusedCopy keeps a WAL that has lost synced records from being accepted just because its files were copied.
 //
-// The sync point file records how far the WAL was synced, and a start refuses a WAL that ends before that point. The
-// file does not count for a copy of the WAL, so the copy would pass. checkRefusedCopy therefore returns an error for
-// such a copy if a stored finding shows that the original was refused for that reason.
+// raftactor.SyncPointFile records how far the WAL was synced, and a start refuses a WAL that ends before that point.
+// That check applies only to the WAL files for which the point was recorded, so a copy of them would pass.
+// checkRefusedCopy therefore returns an error for such a copy if member/findings records that the original was refused
+// for that reason.
 func (d Dir) checkRefusedCopy(wal *raftactor.Recovered, db raftactor.DatabaseState) error {
 	if wal.OriginalLast == 0 {
 		return nil
@@ -73,9 +75,10 @@ func (d Dir) checkRefusedCopy(wal *raftactor.Recovered, db raftactor.DatabaseSta
 		filepath.Join(d.WALDir(), raftactor.SyncPointFile))}
 }
 
-// LostWAL examines a WAL directory that has no segments. If the directory's sync point file shows that a member of db's
-// cluster last synced its WAL there, neither a wrong flag nor a missing mount can be the cause. LostWAL then returns an
-// error for which IsDamage is true, unless db has just been restored or matches a second WAL.
+// LostWAL examines a WAL directory that has no segments. If the directory's raftactor.SyncPointFile shows that a member
+// of db's cluster last synced its WAL there, neither a wrong flag nor a missing mount can be the cause. LostWAL then
+// returns an error for which IsDamage is true, unless db has just been restored or matches a WAL that lies in the data
+// directory instead of in --wal-dir (see LookUpSecondWAL).
 //
 // In all other cases LostWAL returns nil, or the error of a failed read.
 func (d Dir) LostWAL(db raftactor.DatabaseState) error {

@@ -164,8 +164,9 @@ func (d Dir) SecondWAL(db raftactor.DatabaseState) *raftactor.Recovered {
 	return second
 }
 
-// MatchBoth is like Match, but also considers second, which is the result of SecondWAL and may be nil. It returns
-// ErrReplacedWAL if the database belongs to second rather than to wal.
+// MatchBoth is like Match, but also considers second, a WAL that lies in the data directory although --wal-dir names
+// another directory. second is the result of SecondWAL, and may be nil. It returns ErrReplacedWAL if the database
+// belongs to second rather than to wal.
 //
 // A second WAL has two usual causes. A restore that was run without --wal-dir writes its new WAL into the data
 // directory, so the WAL in --wal-dir is outdated. Or an operator has copied the WAL to a volume of its own and left the

@@ -30,7 +30,8 @@ func (d Dir) Check(wal, second *raftactor.Recovered, db raftactor.DatabaseState)
 // depend on the member's flags or peers.
 type Examination struct {
 	// Database describes the file at DatabasePath. It is nil if that file is missing, empty or unusable. If the
-	// installation of a leader's snapshot is unfinished, both fields refer to the received database.
+	// installation of a leader's snapshot is unfinished, Database and DatabasePath refer to the database that the leader
+	// has sent.
 	Database     *storeactor.DatabaseInfo
 	DatabasePath string
 	// WAL is nil if the member's WAL is missing or unusable. Second is the result of SecondWAL.

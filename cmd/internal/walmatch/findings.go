@@ -42,8 +42,9 @@ type present struct {
 	verified bool
 }
 
-// replacements lists the signs that the current files have replaced the files in which a stored finding was made. The
-// argument index of shown is the raft index that the finding's files had reached, or 0 if that is not known.
+// replacements lists the signs that the current files have replaced the files that a finding, a stored record of a
+// fault, is about. Each function shown tests for one sign. Its argument index is the raft index that the faulty files
+// had reached, or 0 if that is not known.
 var replacements = []struct {
 	because string
 	shown   func(s findings.Stored, index proto.Index, p *present) bool
@@ -57,8 +58,9 @@ var replacements = []struct {
 	{"the WAL was begun later", func(s findings.Stored, _ proto.Index, p *present) bool {
 		return p.log.BeganAfter(s.At.Add(clockMargin))
 	}},
-	// No program that runs on the files lowers both the database's index and the WAL's last index. The comparison adds 1
-	// because the finding's evidence may contain the index that follows the database's own.
+	// No program that runs on the files lowers both the database's index and the WAL's last index. So if both are below
+	// index, at which the fault was recorded, these are other files. The comparison adds 1 because the recorded index may
+	// be the one that follows the faulty database's own.
 	{"the files are an earlier copy", func(_ findings.Stored, index proto.Index, p *present) bool {
 		return p.traced && max(p.db.Index, p.log.Last)+1 < index
 	}},
@@ -66,7 +68,8 @@ var replacements = []struct {
 		return 0 < index && index < p.log.Installed && p.log.Installed <= p.db.Index
 	}},
 	// Valid checksums show that the database is not the corrupt one, unless troupe 0.5.0 has computed them over the
-	// corruption. Later releases obey the finding instead, and IdentitiesNoted shows that a later release wrote the WAL.
+	// corruption. Later releases do not do that to a database with a recorded fault, and IdentitiesNoted shows that a
+	// later release wrote the WAL.
 	{"the database is a checked copy from elsewhere", func(s findings.Stored, index proto.Index, p *present) bool {
 		return s.Kind == proto.DatabaseDamaged && 0 < index && p.verified && p.log.IdentitiesNoted
 	}},
@@ -93,9 +96,10 @@ type Outdated struct {
 	Because string
 }
 
-// Findings reads the findings that are stored in the data directory. It returns those that apply to the current files
-// as own, and those about files that have since been replaced as outdated. If reading the WAL or the database fails,
-// Findings returns the error, and all stored findings as own.
+// Findings reads the findings, the records of detected faults, that are stored in member/findings. It returns those
+// that apply to the current files as own, and those about files that have since been replaced as outdated. If reading
+// the WAL or the database ends in an I/O failure, or the database is locked, Findings returns the error, and all stored
+// findings as own.
 func (d Dir) Findings() (own findings.List, outdated []Outdated, _ error) {
 	stored, err := findings.Read(d.Disk, d.Data)
 	if err != nil || len(stored) == 0 {

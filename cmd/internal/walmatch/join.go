@@ -30,14 +30,15 @@ type Source struct {
 // Join returns the log that brings the database of one member up to the end of another member's WAL, which is source.
 // own is the WAL of the member that the database comes from, or nil if that WAL is lost.
 //
-// A database contains only committed entries, so any later log from the same timeline can continue it. The source
-// member may have taken a raft snapshot after the database's index, but its WAL segments usually still contain the
-// entries that are needed. If those segments begin too late, Join takes the missing entries from own.
+// A database contains only committed entries, so a later part of the same raft log can continue it, whichever member
+// has stored that part. The source member may have taken a raft snapshot after the database's index, but its WAL
+// segments usually still contain the entries that are needed. If those segments begin too late, Join takes the missing
+// entries from own.
 //
 // Either WAL may end with entries that were never committed. Suppose that m1 led term 2, was cut off, and appended
 // entries 11 to 50, while m2 committed other entries 11 to 20 in term 3. Then m2's log is ahead, although it is
-// shorter. Join continues m1's database with m2's WAL, and drops m1's entries 11 to 50. It refuses to continue m2's
-// database with m1's WAL, because that would lose m2's committed entries 11 to 20.
+// shorter. Join continues m1's database with m2's WAL, and drops m1's entries 11 to 50. If own is m2's WAL, Join
+// refuses to continue m2's database with m1's WAL, because that would lose m2's committed entries 11 to 20.
 func Join(db raftactor.DatabaseState, own *raftactor.Recovered, source Source) (*raftactor.Recovered, error) {
 	from := db.Index
 	if own != nil {
@@ -91,8 +92,9 @@ func checkAhead(log, own *raftactor.Recovered) error {
 	return nil
 }
 
-// fillGap prepends entries of own to log, which begins after the database's index. The last prepended entry must either
-// be committed in own, or have the term log.AfterTerm. Otherwise fillGap returns ErrGap.
+// fillGap handles another member's log that begins too late to continue the database db. It prepends the missing
+// entries from own, the WAL of the member that db comes from. The last prepended entry must either be committed in own,
+// or have the term log.AfterTerm. Otherwise fillGap returns ErrGap.
 func fillGap(log, own *raftactor.Recovered, db raftactor.DatabaseState) error {
 	reach := db.Index
 	if own != nil && own.After <= db.Index {
@@ -109,8 +111,9 @@ func fillGap(log, own *raftactor.Recovered, db raftactor.DatabaseState) error {
 	return nil
 }
 
-// checkOrigin returns an error if log and db come from different clusters. It detects two cases: db was restored after
-// log was written, or the member that wrote log appears neither in db's membership nor in a later entry.
+// checkOrigin returns an error if log and db come from different clusters. It also rejects a database without members.
+// It detects different clusters in two cases: db was restored after log was written, or the member that wrote log
+// appears neither in db's membership nor in a later entry.
 func checkOrigin(d raftactor.Disk, log *raftactor.Recovered, db raftactor.DatabaseState) error {
 	if len(db.Membership.Members) == 0 {
 		return errors.New("the database has no members")

@@ -24,12 +24,12 @@ var reachedIn = map[proto.FindingKind]*regexp.Regexp{
 	proto.WALDamaged:   regexp.MustCompile(`had reached index (\d+)`),
 }
 
-// LogLossOf returns the largest loss of log entries that a member's own findings record. last is the index at which the
-// member's log ends.
+// LogLossOf returns the largest loss of log entries that a member's findings, its stored records of faults, show. Only
+// the kinds of finding in reachedIn can show such a loss. last is the index at which the member's log ends.
 //
-// A finding counts while it has evidence, and also while the log ends before the index that it once reached. The second
-// condition is needed because starting a member on the files clears the evidence of a RolledBack finding, but does not
-// bring the lost entries back.
+// A finding counts while its field Evidence is set, and also while the log ends before the index that it once reached.
+// The second condition is needed because starting a member on the files clears the Evidence of a RolledBack finding,
+// but does not bring the lost entries back.
 func LogLossOf(own findings.List, last proto.Index) (largest LogLoss) {
 	for _, s := range own {
 		pattern := reachedIn[s.Kind]

@@ -35,8 +35,9 @@ func SameTimeline(a, b *raftactor.Recovered) error {
 	if a.Meta.Cluster != b.Meta.Cluster {
 		return fmt.Errorf("%w: they are of the clusters %s and %s", ErrOtherTimeline, a.Meta.Cluster, b.Meta.Cluster)
 	}
-	// Two WALs of one timeline cannot differ at an index where both have the same term, because a leader writes one entry
-	// per index. Nor can they differ at an index that both have committed, because no leader replaces a committed entry.
+	// Two WALs that hold parts of the same raft log cannot differ at an index where both have the same term, because a
+	// leader writes one entry per index. Nor can they differ at an index that both have committed, because no leader
+	// replaces a committed entry.
 	if i := firstDifference(a, b); i > 0 && (a.TermAt(i) == b.TermAt(i) || i <= min(commitOf(a), commitOf(b))) {
 		return fmt.Errorf("%w: their entries at index %d differ", ErrOtherTimeline, i)
 	}

@@ -22,8 +22,8 @@ import (
 
 const receivedSuffix = ".snap.db"
 
-// IsReceived reports whether path names a database that was received from a leader as a snapshot. A stored finding
-// never refers to such a file, but only to the database that the file replaces.
+// IsReceived reports whether path names a database that was received from a leader as a snapshot. A fault that is
+// recorded in member/findings never refers to such a file, but only to the database that the file replaces.
 func IsReceived(path string) bool { return strings.HasSuffix(path, receivedSuffix) }
 
 // Replacement looks for a database, received from a leader, that can replace the member's unusable database. cause is
