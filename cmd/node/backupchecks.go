@@ -58,7 +58,7 @@ func (t *Troupe) checkTimeline(ctx context.Context, chains []string) error {
 
 // backupEndChecks returns a periodic job that exports the last revision of the continuous backup as a metric while the
 // member has no leader. `troupectl doctor` reads that metric. backupactor cannot report the revision then, because it
-// needs a quorum to recognize its own chain in the backup.
+// needs a quorum to recognize which of the backup's base backups and log segments are its own cluster's.
 func (t *Troupe) backupEndChecks() []member.PeriodicJob {
 	if t.backup == nil {
 		return nil

@@ -45,10 +45,10 @@ func (t *Troupe) newTransport(seeds []proto.Member) error {
 //
 // An ordinary removal is in the logs of a majority, but a forced removal is not. Suppose that m1 has forced m2 and m3
 // out. If m2 and m3 were restarted while m1 is down, they would form a quorum of their own. So for a forced removal,
-// RemovedBy also stores a finding that keeps later starts from running raft.
+// RemovedBy also stores a finding, a record in member/findings, that keeps later starts from running raft.
 //
 // RemovedBy stores no finding if this member's database lists peer as a member that has never started. The peer then
-// reports a removal from an older timeline, which a restore has ended.
+// reports a removal that happened in the old cluster, before this member was restored from a backup.
 func (t *Troupe) RemovedBy(peer proto.MemberID, forced bool) {
 	var teller *proto.Member
 	if members := t.Membership(); members != nil {

@@ -46,9 +46,9 @@ func (v past) Events(r watchactor.Range, from, through proto.Revision, bytes, al
 // compaction deletes them, and reads each value just once for that.
 func (past) Prefetch(iter.Seq[proto.Version]) {}
 
-// Events is part of watchactor.History. If the store has just cut off the view's read handle, Events returns no events
-// and no error, and the watch stream tries again later. Events does not wait for a new handle, because it runs in an
-// actor's turn, which must not block.
+// Events is part of watchactor.History. The store may end the database read that Events uses, for example to map the
+// file again (storeactor.ErrViewCutOff). In that case Events returns no events and no error, and the watch stream tries
+// again later. Events does not wait for a new read, because it runs inside an actor, which must not block.
 func (h history) Events(r watchactor.Range, from, through proto.Revision, bytes, allowed int) (
 	[]proto.Event, proto.Revision, int, error) {
 	v := h.store.View()

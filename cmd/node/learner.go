@@ -53,9 +53,10 @@ func (t *Troupe) policyOf(ctx context.Context, m *proto.Member) (proto.LearnerPo
 // promote promotes the learner id at a client's request. It returns ErrNotLeader if the request must be forwarded to
 // the leader.
 //
-// promote refuses a read-only learner. A follower makes that check too, because the leader may run etcd, which has no
-// learner roles. If the learner does not respond, promote uses the role that the learner last reported. An unresponsive
-// learner with any other role is refused only if the quorum would depend on it after the promotion.
+// promote refuses a learner with --learner-role=read-only. A follower makes that check too, because the leader may run
+// etcd, which has no learner roles. If the learner does not respond, promote uses the role that the learner last
+// reported. It refuses an unresponsive learner with any other role if the quorum would depend on that learner after the
+// promotion. Otherwise it passes the request to raft, which makes its own checks.
 func (t *Troupe) promote(ctx context.Context, id proto.MemberID) (*proto.Membership, error) {
 	var readOnly bool
 	var err error

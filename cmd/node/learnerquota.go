@@ -35,8 +35,9 @@ func (t *Troupe) unlessLearner(raiseAlarm func()) func() {
 	}
 }
 
-// unlessOverQuota prevents the automatic promotion of a learner whose quota is too small. If this member's database
-// exceeds the quota in policy, it returns a policy with the manual role. Otherwise it returns policy unchanged.
+// unlessOverQuota prevents the automatic promotion of a learner whose quota is too small. policy holds the learner's
+// --learner-role and quota. If the role is auto or standby, and this member's database has reached that quota, it
+// returns a policy with the manual role. Otherwise it returns policy unchanged.
 //
 // The learner calls unlessOverQuota to check its own database. The leader calls it too, with the learner's policy. That
 // is needed because a learner that is still installing a snapshot counts as caught up, but cannot yet tell how large

@@ -29,7 +29,8 @@ func withAbsoluteDirs(cfg Config) Config {
 // files are gone in two checks in a row, the job detaches the member, which then leaves raft. One failed check is not
 // enough, because somebody may just be replacing a symbolic link.
 //
-// If repairs have kept old files, pathChecks also returns a job that updates the metric for those files.
+// If an automatic repair has moved corrupt files to damaged/N and they are still there, pathChecks also returns a job
+// that updates the metric for those files.
 func (t *Troupe) pathChecks() []member.PeriodicJob {
 	if t.place.Pinned == nil {
 		return nil

@@ -75,9 +75,9 @@ func (m localMember) Promote(ctx context.Context, id proto.MemberID) (*proto.Mem
 	return m.t.promote(ctx, id)
 }
 
-// Renew renews a lease on the leader. It returns only after the entries that were committed before the call are
-// applied, because another member may already have acknowledged a revocation of the lease among those entries. Renew
-// extends the lease before it waits, so that a slow apply does not let the lease expire.
+// Renew renews a lease on the leader. It reports a successful renewal only after the entries that were committed before
+// the call are applied, because another member may already have acknowledged a revocation of the lease among those
+// entries. Renew extends the lease before it waits, so that a slow apply does not let the lease expire.
 func (m localMember) Renew(ctx context.Context, id proto.LeaseID) (int64, error) {
 	committed := m.t.Raft.Status().Commit
 	if m.t.Store.State().Applied < committed {
@@ -132,8 +132,9 @@ func peerHash(h storeactor.HashResult) peerapi.Hash {
 	return peerapi.Hash{Sum: h.Hash, Revision: h.HashRevision, Compacted: h.CompactRevision, Current: h.Revision}
 }
 
-// peerApplied is member.Config.PeerApplied: it reports whether another voter has applied index and is not behind. An
-// etcd member does not report its applied index, so any response from an etcd member counts as a yes.
+// peerApplied is member.Config.PeerApplied: it reports whether another voter has applied index, and does not report
+// that it cannot keep up with the cluster (Status.Behind). An etcd member does not report its applied index, so any
+// response from an etcd member counts as a yes.
 func (t *Troupe) peerApplied(ctx context.Context, index proto.Index) bool {
 	return peers.AnyOtherVoter(ctx, t.Membership(), t.Meta.Member, t.cfg.Election,
 		func(ctx context.Context, id proto.MemberID, url string) bool {

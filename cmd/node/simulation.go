@@ -17,7 +17,8 @@ import (
 )
 
 // Simulation replaces the peer network of a member, so that a whole cluster can run in one process. It works with
-// Assemble, but not with Run. Peers are assumed to run the same version as this member.
+// Assemble, but not with Run. Peers are assumed to run the same version as this member, except where a starting member
+// calls PeerVersion.
 //
 // AskLearner, FailStop, StoreConfig, Backup, Store, Install, OwnerSilence, Peer and PeerVersion may be nil.
 // AutoBootstrap is needed only with --initial-cluster-state=auto, and Searching only if the start can be delayed. The

@@ -10,9 +10,9 @@ import (
 
 var errNotCompared = errors.New("the peer is not known to have this member's history")
 
-// inheritTimes makes the caretaker ask each other member for the times that it has recorded for past revisions. It does
-// not wait for the responses. It runs just before this member becomes ready, because a rolling restart then goes on to
-// stop the next member.
+// inheritTimes makes the caretaker, the store's maintenance actor, ask each other member for its records of when past
+// revisions were written. It does not wait for the responses. It runs just before this member becomes ready, because a
+// rolling restart then goes on to stop the next member.
 func (t *Troupe) inheritTimes() {
 	members := t.Membership()
 	if members == nil {

@@ -20,7 +20,8 @@ func loadTLS(cfg *Config, seams Seams) (sets tlsSets, err error) {
 	client, peer := config.TLSSides(cfg)
 	if cfg.Discovery.SRVDomain != "" && peer.TrustedCAFile == "" {
 		// A forged SRV record could name any host that has a publicly trusted certificate. So, as in etcd, a new member that
-		// finds its peers through DNS requires their certificates to be valid for the discovery domain.
+		// finds its peers through DNS, and has no --peer-trusted-ca-file, requires their certificates to be valid for the
+		// discovery domain.
 		restart, err := raftactor.LogExists(seams.Disk, config.WalDirOf(cfg))
 		if err != nil {
 			return sets, err

@@ -74,9 +74,10 @@ func (t *Troupe) withdraw(ctx context.Context) error {
 	return nil
 }
 
-// remaining returns the phases that the final stop still has to run. If a withdrawal is in progress, remaining waits
-// for it to finish. If none has begun, remaining prevents one from beginning. A simulation cannot block, so there
-// remaining runs the actors with steps instead of waiting.
+// remaining returns the shutdown phases that the final stop still has to run. A withdrawal, the partial stop of a
+// member whose files are corrupt or gone, may have run the others. If a withdrawal is in progress, remaining waits for
+// it to finish. If none has begun, remaining prevents one from beginning. A simulation cannot block, so there remaining
+// runs the actors with steps instead of waiting.
 func (w *withdrawal) remaining(phases []actors.Phase, steps actors.Stepping) []actors.Phase {
 	for steps != nil && w.running.Load() {
 		if !steps.Step() {
@@ -91,8 +92,8 @@ func (w *withdrawal) remaining(phases []actors.Phase, steps actors.Stepping) []a
 }
 
 // replaceableCheck returns the function for the task member.CheckReplaceable, which a member runs repeatedly after it
-// has withdrawn from service. The function returns nil while the member must keep running, and otherwise an error that
-// explains why the member may stop.
+// has stopped serving because its files are corrupt, unreadable or no longer at their paths. The function returns nil
+// while the member must keep running, and otherwise an error that explains why the member may stop.
 func (t *Troupe) replaceableCheck(seams Seams) func(context.Context) error {
 	database := &start.Rereader{Disk: seams.Disk, Path: config.FilePathOf(&t.cfg)}
 	relief := &peers.Relief{Client: t.peers, Self: t.Meta, Timeout: config.RequestTimeout(&t.cfg),
@@ -126,9 +127,11 @@ func (t *Troupe) forecastDisk(seams Seams) {
 	t.forecast.Observe(t.System.Clock().Now(), t.Raft.AppendedBytes(), free)
 }
 
-// checkDetached returns an error if this detached member should stop, so that it can be started again. That is the case
-// if the member's paths lead to a database and a WAL again. If automatic repair is enabled, it is also the case if the
-// other members have a quorum without this one. checkDetached asks them through the endpoint of package autobootstrap.
+// checkDetached runs on a detached member, which has left raft because its files are no longer at their paths. It
+// returns an error if the member should stop, so that it can be started again. That is the case if the paths lead to
+// the member's files again, or to replacements that have stopped changing. If automatic repair is enabled
+// (--initial-cluster-state=auto), it is also the case if the other members have a quorum without this one.
+// checkDetached asks them through the endpoint of package autobootstrap.
 //
 // A detached member does not respond to its peers, so it does not count towards the quorum in their checks. So if all
 // members lose their directories, a quorum of them keeps running. For example, m1 is detached first, and stops because
