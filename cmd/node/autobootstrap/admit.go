@@ -35,8 +35,9 @@ func (e DuplicateError) Error() string { return string(e) }
 // ErrAdmitted means that the candidate is a member already.
 var ErrAdmitted = errors.New("it is a member already")
 
-// Check makes the checks that need only the candidate's request and the membership. The leader calls it before it asks
-// any other member. It returns ErrAdmitted if the candidate is a member already.
+// Check makes the checks that need only the membership and the request of the candidate, the member without data that
+// asks to join. The leader calls it before it asks any other member. It returns ErrAdmitted if the candidate is a
+// member already.
 func (a *Admission) Check() error {
 	switch c := &a.Candidate; {
 	case c.ID == 0 || len(c.PeerURLs()) == 0:
@@ -65,9 +66,9 @@ func (a *Admission) URLs() []string {
 	return slices.Compact(urls)
 }
 
-// Next returns the next membership change that the leader must make to admit the candidate. If the candidate replaces
-// an old member at the same peer URL, the change removes that member. Otherwise the change adds the candidate. An error
-// means that the leader must make no change now.
+// Next returns the next membership change that the leader must make to admit the candidate, the member without data
+// that asks to join. If the candidate replaces an old member at the same peer URL, the change removes that member.
+// Otherwise the change adds the candidate. An error means that the leader must make no change now.
 func (a *Admission) Next() (Change, error) {
 	c := &a.Candidate
 	old, err := a.predecessor()
@@ -91,8 +92,8 @@ func (a *Admission) Next() (Change, error) {
 	added := proto.Member{ID: c.ID, PeerURLs: c.PeerURLs(), IsLearner: learner}
 	err = a.checkLists(func(list *Identity) bool {
 		if !c.StaysLearner && !overlap(list.ListedURLs(), added.PeerURLs) {
-			// The candidate will be a voter outside this list. The listed voters must remain a strict majority, and not just
-			// half, so that one of them can still be replaced.
+			// The joining member will be a voter that the --initial-cluster of list does not name. The listed voters must remain
+			// a strict majority, and not just half, so that one of them can still be replaced.
 			inside, outside := a.split(list, append(next, added))
 			return inside > outside
 		}
@@ -104,7 +105,8 @@ func (a *Admission) Next() (Change, error) {
 	return Change{raftactor.AddMember, added}, err
 }
 
-// predecessor returns the member whose peer URL the candidate has taken over, or nil.
+// predecessor returns the member whose peer URL the candidate (the joining member) has taken over, or nil. It returns a
+// DuplicateError if a member with the candidate's name or peer URL is known to be running.
 //
 // If a member has the candidate's name but another peer URL, predecessor returns an error instead. That member may
 // still be running at its own URL, even if it does not respond at the moment.
@@ -133,15 +135,18 @@ func (a *Admission) predecessor() (old *proto.Member, err error) {
 	return old, nil
 }
 
-// joinsAsLearner decides whether the candidate joins as a learner or as a voter. It returns an error if the candidate
-// must wait. removal is true if the next change only removes the candidate's predecessor.
+// joinsAsLearner decides whether the candidate, the member without data that asks to join, joins as a learner or as a
+// voter. It returns an error if the candidate must wait. removal is true if the next change only removes the
+// candidate's predecessor, which is the old member at the same peer URL.
 //
-// Candidates join one at a time, so a candidate waits while another learner is still to be promoted. The removal of a
-// predecessor does not wait, because the promotion of that learner may be refused while a dead voter is in the cluster.
+// Candidates join one at a time, so a candidate waits while another learner responds and is still to be promoted. The
+// removal of a predecessor does not wait, because the promotion of that learner may be refused while a dead voter is in
+// the cluster.
 //
-// A standby or a dead learner can occupy the last slot of --max-learners for ever. The leader may remove neither,
-// because an unresponsive learner may only be rebooting. The candidate then joins directly as a voter, provided that
-// the running voters are a quorum without it, and that its role is not to stay a learner.
+// A dead learner, or one with --learner-role standby or read-only, can occupy the last slot of --max-learners for ever.
+// The leader may remove neither, because an unresponsive learner may only be rebooting. The candidate then joins
+// directly as a voter, provided that the running voters are a quorum without it, and that its role is not to stay a
+// learner.
 func (a *Admission) joinsAsLearner(members []proto.Member, removal bool) (bool, error) {
 	var learners []string
 	voters, running := 1, 0

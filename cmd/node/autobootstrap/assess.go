@@ -38,8 +38,9 @@ type Finding struct {
 	// Plan is, with Adopt, the cluster to join. With AllEmpty, Plan is the cluster to bootstrap, and is zero unless this
 	// member is the one that bootstraps it.
 	Plan Plan
-	// IDs and Called are set with AllEmpty. IDs has the IDs of all listed members. Called is true if any of those members
-	// is receiving raft requests from an existing cluster.
+	// IDs and Called are set if the Conclusion is AllEmpty, which means that no member in --initial-cluster has data. IDs
+	// has the IDs of all those members. Called is true if any of those members is receiving raft requests from an existing
+	// cluster.
 	IDs    []proto.MemberID
 	Called bool
 	// Source is the backup from which the new cluster begins, and points to a zero Backup if the cluster begins empty.
@@ -187,8 +188,9 @@ func assessEmpty(self *Identity, replies []Reply) Finding {
 
 func votes(a *Response) bool { return !a.StaysLearner }
 
-// plan completes f for a new cluster that begins from source. Only initialMember gets a Plan. It bootstraps the cluster
-// once all members have accepted source, and until then f.Reason names the members that have not.
+// plan completes f for a new cluster that is restored from the backup source, or that begins empty if source is zero.
+// initialMember is the member chosen to bootstrap the cluster, and f.Plan is set only if that is self. The bootstrap
+// waits until all members have agreed to source, and until then f.Reason names the members that have not.
 func (f *Finding) plan(self *Identity, responses []*Response, initialMember *Response, source Backup) {
 	var voters []proto.Member
 	var unready []string

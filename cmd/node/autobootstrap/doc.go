@@ -61,6 +61,6 @@
 //   - No volume is mounted over the directory of a member that is running with data. No volume is cloned before its
 //     member has served for the first time.
 //   - A restored cluster owns the continuous backup, and no trial restore has the same token, names and peer addresses.
-//   - The continuous backup still contains its owner records, and the restored cluster's chain of base backups and log
-//     segments.
+//   - The continuous backup still contains its owner records, which name the clusters that may write to it, and the
+//     restored cluster's chain of base backups and log segments.
 package autobootstrap

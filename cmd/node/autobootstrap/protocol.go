@@ -86,8 +86,9 @@ const (
 type Response struct {
 	Identity
 	Stage Stage `json:"stage"`
-	// Blocker is a reason for the operator. From a member without data, it explains why that member would not take part in
-	// a new cluster. From a leader, it explains why the leader has not admitted the caller.
+	// Blocker is a reason for the operator. From a member without data, or one that has damaged files or is restoring, it
+	// explains why that member would not take part in a new cluster. From a running member that was asked to admit the
+	// caller, it explains why the caller has not been admitted.
 	Blocker string `json:"obstacle,omitempty"`
 	// Called is true if the responding member has no data, but a member of some cluster is sending raft requests to it.
 	Called bool `json:"called,omitempty"`

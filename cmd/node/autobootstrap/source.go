@@ -18,8 +18,8 @@ type Backup struct {
 	// Target is the member's --initial-restore, followed by its --initial-restore-chain if that is set. Target is "" if
 	// the member has neither flag.
 	Target string `json:"target,omitempty"`
-	// Cluster is the ID of the cluster that wrote the timeline to be restored, or "" if that is not known. Index is the
-	// last raft index of that timeline in the backup.
+	// Cluster is the ID of the cluster that wrote the part of the backup to be restored, or "" if that is not known. Index
+	// is the last raft index in that part.
 	Cluster string      `json:"cluster,omitempty"`
 	Index   proto.Index `json:"index,omitempty"`
 	// Chain and End are for messages to the operator. They name the chain and the restore point at which the restored data
@@ -43,7 +43,9 @@ func (b *Backup) Chosen() bool { return b.Target != "" && b.Target != Latest }
 // its backup ends, and the backup with the highest index is restored.
 //
 // Indexes can be compared only within one cluster. If the backups end with different clusters, or if a backup that may
-// be the newest is unusable, the operator must decide.
+// be the newest is unusable, the operator must decide. If the operator has named a restore point or a chain
+// (Backup.Chosen), only the members with that setting are considered, and an unusable backup among theirs is ignored if
+// another is usable.
 func newestBackup(responses []*Response) (newest *Response, blocker string) {
 	var wanted Backup
 	var offers []*Response
