@@ -16,8 +16,9 @@ import (
 var ErrClusterInBackup = errors.New("--backup-url holds a backup of the cluster that it would found")
 
 // CheckBootstrap checks that the cluster which a member plans to bootstrap has not run before. It returns
-// ErrClusterInBackup if the continuous backup has a chain of the planned cluster, or belongs to a cluster that was
-// restored with the same flags as this member has. Any other error means that the check could not be made.
+// ErrClusterInBackup if the continuous backup has data of the planned cluster. It also does so if the backup has data
+// of another cluster, such as a restored one, and records a member with this member's name, peer addresses and cluster
+// token among its owners. Any other error means that the check could not be made.
 //
 // CheckBootstrap calls answered after each response from the object store.
 func (b *Backup) CheckBootstrap(ctx context.Context, planned proto.ClusterID, answered func()) error {

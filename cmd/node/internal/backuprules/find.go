@@ -120,8 +120,9 @@ func restoreCommand(c *config.Config, chains []*continuous.Chain) string {
 	} else if !target.Time.IsZero() {
 		add("--to-time", target.Time.Format(time.RFC3339Nano))
 	}
-	// The new cluster token contains a hash of the chains' names. Each restored cluster adds a chain, so the token differs
-	// for each restore. Unlike a random token, it stays the same each time that this command is logged.
+	// The new cluster token contains a hash of the names of the backup's chains, its unbroken series of base backups and
+	// log segments. Each restored cluster adds a chain, so the token differs for each restore. Unlike a random token, it
+	// stays the same each time that this command is logged.
 	names := sha256.New()
 	for _, chain := range chains {
 		fmt.Fprintln(names, chain.Name)

@@ -17,15 +17,17 @@ type memo struct {
 	// Source is the backup from which the cluster was bootstrapped. It is cleared once the member sees a chain of its own
 	// cluster in the backup.
 	Source *autobootstrap.Backup `json:"source,omitempty"`
-	// Successor allows the member to claim a backup that has no owner record, such as one written by troupe 0.4. Successor
-	// is set if an operator has restored this data directory by hand. It is also set by --initial-restore if the restored
-	// database had a member with the same name and address as a member of the new cluster.
+	// Successor allows the member to take over a continuous backup that does not record who may write to it
+	// (continuous.Owner), such as one written by troupe 0.4. Successor is set if an operator has restored this data
+	// directory by hand. It is also set by --initial-restore if the restored database had a member with the same name and
+	// address as a member of the new cluster.
 	Successor bool `json:"successor,omitempty"`
 	// ByHand is set if an operator has restored this data directory by hand. The member then cannot tell whether its
-	// cluster is a trial restore, or really replaces the backup's owner.
+	// cluster is a trial restore, or really replaces the cluster that has written the continuous backup so far.
 	ByHand bool `json:"by_hand,omitempty"`
-	// Superseded is the result of the last Check, and is "" if the member's data was current. That result remains in force
-	// while the backup cannot be read, or looks empty.
+	// Superseded is the error with which the last Backup.Check found that the continuous backup has later data of another
+	// cluster. It is "" if the member's data was current. That result remains in force while the backup cannot be read, or
+	// looks empty.
 	Superseded SupersededError `json:"superseded,omitempty"`
 }
 
@@ -50,8 +52,9 @@ func (b *Backup) writeMemo(dataDir string, m memo) error {
 	return datafiles.WriteSmall(b.Disk, memoPath(dataDir), text)
 }
 
-// KeepSource records in the memo the backup from which a new cluster begins, so that Check can later detect whether
-// that backup has grown. If the operator has chosen a specific restore point or chain, KeepSource records no source.
+// KeepSource records in member/backup-check where the continuous backup ended when a new cluster began from it. Check
+// can then detect that the old cluster has written more to the backup since. If the operator has chosen a specific
+// restore point or --initial-restore-chain, KeepSource does not record that end.
 func (b *Backup) KeepSource(dataDir string, source autobootstrap.Backup) error {
 	return b.writeMemo(dataDir, memoOf(source))
 }
@@ -64,7 +67,8 @@ func memoOf(source autobootstrap.Backup) memo {
 }
 
 // NoteRestored records that the data directory was restored. It is called at the first start of such a directory.
-// --initial-restore writes a memo, so NoteRestored marks a directory without a memo as restored by hand.
+// --initial-restore writes the file member/backup-check, so NoteRestored marks a directory without that file as
+// restored by hand.
 func (b *Backup) NoteRestored() error {
 	if v, err := b.readVigil(); err != nil {
 		return err

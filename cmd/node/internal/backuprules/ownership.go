@@ -23,14 +23,16 @@ type Ownership struct {
 	Silence func(flush time.Duration) time.Duration
 }
 
-// Claim records this cluster and this member in the backup's owner record. It fails with continuous.ErrNotOwner if the
-// cluster may not write to the backup, or not yet. names are the names of the backup's chains.
+// Claim records this cluster and this member in the continuous backup's owner record, which lists who may write to the
+// backup. It fails with continuous.ErrNotOwner if the cluster may not write to the backup, or not yet. names are the
+// names of the backup's chains, its unbroken series of base backups and log segments.
 func (o Ownership) Claim(ctx context.Context, names []string, c backupactor.Claimant) error {
 	return o.record(ctx, names, func(owner *continuous.Owner) error { return o.awaitSilence(ctx, owner, names, c) })
 }
 
-// record updates the backup's owner record for Claim and Confirm. If mayWrite allows this member to write, record calls
-// object with the current owner. object can still prevent the update by returning an error.
+// record updates the continuous backup's owner record, which lists the clusters and members that may write to the
+// backup. Claim and Confirm use it. If mayWrite allows this member to write, record calls the function object with the
+// current record. object can still prevent the update by returning an error.
 func (o Ownership) record(ctx context.Context, names []string, object func(*continuous.Owner) error) error {
 	kept, err := o.readMemo()
 	if err != nil {
@@ -125,9 +127,11 @@ func (b *Backup) fingerprint() string {
 	return continuous.Fingerprint(b.Config.InitialClusterToken, config.URLStrings(b.Config.AdvertisePeerURLs))
 }
 
-// addMembers adds the fingerprint of this member's flags to owner, and reports whether that changed owner. It also adds
-// the other members in --initial-cluster, so that each of them need not write an owner record of its own. It never
-// overwrites another member's existing entry, because that member may have recorded the entry itself.
+// addMembers adds this member to owner, the record of who may write to the continuous backup, and reports whether that
+// changed owner. A member's entry is a hash of its cluster token and peer addresses. If this member's entry is missing
+// or outdated, and --initial-cluster lists this member, addMembers also adds the other members in that flag, so that
+// each of them need not write an owner record of its own. It never overwrites another member's existing entry, because
+// that member may have recorded the entry itself.
 func (b *Backup) addMembers(owner *continuous.Owner) (changed bool) {
 	if b.isMemberOf(owner) {
 		return false

@@ -23,8 +23,8 @@ var daemonFlags = strings.NewReplacer("--chain", "--initial-restore-chain", "--t
 	"--identity-file", "--initial-restore-identity-file", "--users", "--initial-restore-users")
 
 // Restore creates this member's data directory for a new cluster, from the restore point that --initial-restore names.
-// After an error or a crash the member still has no data, and Restore can be called again. Restore is
-// member.AutoBootstrap.RestoreCluster.
+// After an error or a crash before the final rename, the member still has no data, and Restore can be called again.
+// Restore is member.AutoBootstrap.RestoreCluster.
 //
 // Restore writes the WAL into the data directory even if --wal-dir is set, so that a single rename completes the
 // restore. The following start creates the WAL in --wal-dir. Until then, only the database shows that the member has
@@ -110,9 +110,9 @@ func choose(ctx context.Context, r replay.Replayer, chains []*continuous.Chain, 
 	if err != nil {
 		return plan, err
 	}
-	// Refuse a restore point from before the last restore, unless the operator has also named its chain. The operator may
-	// have left that restore point in the flags by mistake, and restoring it again would undo all writes of the cluster
-	// that was restored from it.
+	// Refuse a restore point from before the last restore, unless the operator has confirmed it with
+	// --initial-restore-chain. The operator may have left that restore point in the flags by mistake, and restoring it
+	// again would undo all writes of the cluster that was restored from it.
 	name, _ := plan.End()
 	all := continuous.Timelines(chains)
 	newest, err := replay.Newest(all)

@@ -84,9 +84,10 @@ func (o Ownership) awaitSilence(ctx context.Context, owner *continuous.Owner, na
 	if v.Backup != "" {
 		known = slices.Collect(maps.Keys(v.Heads))
 	}
-	// If the backup already has a claim or a chain with this cluster's ID, an operator or another member has settled the
-	// ownership, and there is no need to wait. That does not hold if the ID was inherited through a restore, because the
-	// claim or the chain may then be the original cluster's.
+	// The backup may already list this cluster's ID as allowed to write (a claim), or hold data under that ID (a chain).
+	// An operator or another member has then settled the ownership, and there is no need to wait for the previous owner to
+	// stop writing. That does not hold if the ID was inherited through a restore, because the claim or the chain may then
+	// be the original cluster's.
 	inherited := v.Restored && continuous.HasChainOf(known, cluster) && !slices.Contains(owner.Dismissed, v.Alive)
 	if len(names) > 0 && (inherited || owner.ClaimOf(cluster) == nil && !continuous.HasChainOf(names, cluster)) {
 		if err := o.watch(ctx, v, names, c); err != nil {
@@ -98,8 +99,9 @@ func (o Ownership) awaitSilence(ctx context.Context, owner *continuous.Owner, na
 	return o.Disk.RemoveAll(vigilPath(o.Config))
 }
 
-// watch compares the backup with the state v of the wait, and stores any change to v. It returns nil if the wait is
-// over, so that this cluster may write to the backup.
+// watch advances a new cluster's wait for the previous owner of the continuous backup to stop writing. It checks
+// whether the backup has grown since v, the stored state of that wait, and stores any change to v. It returns nil if
+// the wait is over, so that this cluster may write to the backup.
 func (o Ownership) watch(ctx context.Context, v vigil, names []string, c backupactor.Claimant) error {
 	heads, err := o.continuousBackup().Heads(ctx, names)
 	heads = slices.DeleteFunc(heads, func(chain *continuous.Chain) bool { return chain.Head == nil })

@@ -16,10 +16,11 @@ import (
 // been replaced; only the continuous backup does. So a member checks the backup before it takes part in raft, and again
 // before it writes to the backup. There are two rules:
 //
-//   - The backup's owner record must not name a successor of the member's cluster.
-//   - If the backup has no chain of the member's cluster yet, the backup must still end where it ended when that
-//     cluster was bootstrapped. If the backup has grown, the old volumes have come back and served in the meantime, and
-//     the member's cluster lacks their writes. This rule does not apply if the member's cluster is a copy of another
+//   - The backup's owner record, which lists the clusters that may write to it, must not name a successor of the
+//     member's cluster.
+//   - If the backup has no data of the member's cluster yet, the backup must still end where it ended when that cluster
+//     was bootstrapped. If the backup has grown, the old volumes have come back and served in the meantime, and the
+//     member's cluster lacks their writes. This rule does not apply if the member's cluster is a copy of another
 //     cluster, because the original is expected to keep writing.
 
 // SupersededError means that the continuous backup contains a later timeline than the member's data, for example
@@ -28,8 +29,9 @@ type SupersededError string
 
 func (e SupersededError) Error() string { return string(e) }
 
-// LastResult returns the stored result of the last Check that could read the backup, which is a SupersededError or nil.
-// Any other error means that the stored result could not be read.
+// LastResult returns the stored result of the last Check that could read the continuous backup. That is a
+// SupersededError if the backup showed the member's data to be outdated, and otherwise nil. Any other error means that
+// the stored result could not be read.
 func (b *Backup) LastResult(cluster proto.ClusterID) error {
 	m, err := b.readMemo()
 	if err != nil {
@@ -48,8 +50,10 @@ func (b *Backup) withChoices(result SupersededError, cluster proto.ClusterID) er
 		"directory aside", result, b.transferCommand(cluster.String()))
 }
 
-// Check returns a SupersededError if the continuous backup contains a later timeline than the given cluster's. Any
-// other error means that the check could not be made. names are the names of the backup's chains.
+// Check returns a SupersededError if the continuous backup shows that the data of the given cluster is outdated:
+// another cluster has replaced it, or has written data that it lacks. If the backup is empty, Check returns the stored
+// result of the previous check. Any other error means that the check could not be made. names are the names of the
+// backup's chains, its unbroken series of base backups and log segments.
 func (b *Backup) Check(ctx context.Context, cluster proto.ClusterID, names []string) error {
 	if len(names) == 0 {
 		return b.LastResult(cluster)
@@ -98,8 +102,8 @@ func (b *Backup) updateMemo(ctx context.Context, m memo, cluster string, names [
 }
 
 // replacement returns a SupersededError if another cluster has succeeded cluster as the backup's owner, and otherwise
-// "". It reads the ends of the chains only if the owner record lists a possible successor, because reading them would
-// delay every start.
+// "". It reads the last log segment of each of the backup's chains (names) only if owner, the record of the clusters
+// that may write, lists a possible successor, because reading them would delay every start.
 func (b *Backup) replacement(ctx context.Context, owner *continuous.Owner, cluster string, names []string) (
 	SupersededError, error) {
 	if !owner.Challenged(cluster) {
