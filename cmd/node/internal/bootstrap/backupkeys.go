@@ -30,8 +30,9 @@ type StatusClient interface {
 // majority.
 //
 // The check passes if another member does not respond or does not report its keys, because that member may use the key.
-// The check is skipped with --initial-cluster-state=auto. There a rollout may bring a new key and an empty volume at
-// once, and the voter that this member replaces has already been removed.
+// It also passes if no other member has a continuous backup. The check is skipped with --initial-cluster-state=auto.
+// There a rollout may bring a new key and an empty volume at once, and the voter that this member replaces has already
+// been removed.
 func CheckBackupKeys(ctx context.Context, client StatusClient, c *config.Config, plan Plan) error {
 	recipients, _ := continuous.ParseRecipients(c.Archive.EncryptTo) // Validate has already reported any error
 	if !plan.Joining || c.Archive.URL == "" || c.InitialClusterState == config.StateAuto {

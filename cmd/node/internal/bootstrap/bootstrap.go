@@ -52,7 +52,8 @@ type Config struct {
 func (c *Config) names() []string { return slices.Sorted(maps.Keys(c.Cluster)) }
 
 // retry calls attempt until attempt succeeds, attempt reports that its error is final, or RetryTimeout has passed. It
-// returns the error of the last attempt. It logs message whenever the error differs from the previous one.
+// returns the error of the last attempt, or ctx.Err() if ctx ends first. It logs message whenever the error differs
+// from the previous one.
 func (c *Config) retry(ctx context.Context, message string, attempt func() (final bool, err error)) error {
 	deadline := time.Now().Add(c.RetryTimeout)
 	logged := ""

@@ -17,7 +17,7 @@ import (
 
 // slowRequestTimeout is the timeout that etcd uses for a request to a peer. Join begins with the shorter
 // Config.RequestTimeout, so that one dead peer does not delay every join. It switches to slowRequestTimeout after a
-// round in which no peer has responded in time.
+// round in which no peer has returned its membership, for whatever reason.
 const slowRequestTimeout = 10 * time.Second
 
 // Join returns the plan for a member that was added to a running cluster. It retries for RetryTimeout, because

@@ -12,8 +12,9 @@ import (
 )
 
 // checkVersions returns an error unless at least one peer reports a cluster version, and the local member supports
-// every reported cluster version. The member supports cluster versions up to its own minor version. While a downgrade
-// is enabled, it also supports the next minor version. final is true if a retry cannot help.
+// every reported cluster version. The member supports cluster versions of its own major version, up to its own minor
+// version. While a downgrade is enabled, it also supports the next minor version. checkVersions also fails if a peer
+// runs an etcd older than 3.5. final is true if a retry cannot help.
 func (c *Config) checkVersions(ctx context.Context, cluster proto.ClusterID, views []peers.Response) (
 	final bool, err error) {
 	var urls []string
@@ -39,8 +40,9 @@ func (c *Config) checkVersions(ctx context.Context, cluster proto.ClusterID, vie
 		}
 		final = true
 		if running.Previous() == local {
-			// Ask about a downgrade only in this case, because a peer needs a quorum to respond. If this member was just added
-			// as the second voter, the cluster has no quorum until the member starts.
+			// Ask whether a downgrade is enabled only if the cluster is one minor version ahead of this member, because a peer
+			// needs a quorum to respond. If this member was just added as the second voter, the cluster has no quorum until the
+			// member starts.
 			enabled := askAll(ctx, urls, c.RequestTimeout, c.Peers.DowngradeEnabled)
 			if slices.Contains(enabled, true) {
 				continue
