@@ -75,8 +75,9 @@ func IsTLS(u url.URL) bool { return u.Scheme == "https" || u.Scheme == "unixs" }
 
 func (c *Config) listensWithTLS() bool { return slices.ContainsFunc(c.Listen, IsTLS) }
 
-// inUse reports whether any handshake can need this side's TLS files. That is always true for the peer side, because a
-// member may have to dial a peer with TLS even if it does not listen with TLS itself.
+// inUse reports whether any handshake can need the TLS files of c, which are either those for clients or those for
+// peers. That is always true for the peer files, because a member may have to dial a peer with TLS even if it does not
+// listen with TLS itself.
 func (c *Config) inUse() bool { return c.Side == Peer || c.listensWithTLS() }
 
 // dropsChecks reports whether the flags that verify peers are ignored because of --peer-auto-tls. The member's own

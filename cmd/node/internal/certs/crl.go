@@ -87,9 +87,10 @@ func (l *crl) version() revocations.Version {
 		AddsOnly: pemfile.IsInitCA(l.Issuer.CommonName)}
 }
 
-// supersedes reports whether l replaces earlier, so that a revocation that l lacks has been taken back. Both lists must
-// be of the same series (see sameSeries). Lists without a key ID may come from two CAs with the same name, so for such
-// lists a later date counts as well as a higher number.
+// supersedes reports whether the revocation list l replaces earlier, so that a revocation that l lacks has been taken
+// back. Both lists must have the same issuer name and key ID (see sameSeries). Lists without a key ID may come from two
+// CAs with the same name, so for such lists a later date counts as well as a higher CRL number. A list that covers less
+// than earlier, or that comes from a CA of `troupectl init`, replaces nothing (see revocations.Version.Supersedes).
 func (l *crl) supersedes(earlier *crl) bool {
 	return l.version().Supersedes(earlier.version(), len(l.AuthorityKeyId) == 0)
 }
@@ -116,8 +117,8 @@ func (m *material) hasDeltaWithoutBase() bool {
 }
 
 // outlasts reports whether the revocations of the list l stay in force although next, the new CRL file, lacks them. If
-// next has lists of the same series as l, the revocations stay unless one of those lists supersedes l. Otherwise they
-// stay if the CA that has signed l is in bundle. bundle may be nil.
+// next has lists with the same issuer name and key ID as l, the revocations stay unless one of those lists supersedes
+// l. If next has no such list, they stay if the CA that has signed l is in the CA bundle. bundle may be nil.
 func (l *crl) outlasts(next, bundle *material) bool {
 	if slices.ContainsFunc(next.lists, l.sameSeries) {
 		return !slices.ContainsFunc(next.lists, func(n *crl) bool { return n.sameSeries(l) && n.supersedes(l) })
@@ -137,8 +138,9 @@ func (l *crl) outlasts(next, bundle *material) bool {
 //   - A later list that is partial. A delta list, or a list for another scope, can lack app although app is still
 //     revoked.
 //
-// In each case the new file takes effect, but app stays revoked for as long as its CA is in the bundle. The reload is
-// reported as failing during that time, because a restarted member would have only the revocations in the file.
+// In each case the new file takes effect, but app stays revoked at least for as long as its CA is in the bundle, unless
+// a later, complete list takes the revocation back. The reload is reported as failing during that time, because a
+// restarted member would have only the revocations in the file.
 type inForce struct {
 	file, bundle *material
 	// kept has the earlier revocations that are missing from file, but still apply.

@@ -12,8 +12,8 @@ import (
 // metric. /metrics needs no login, so the owners of those certificates are named only in the server's log.
 const (
 	lastPartOfLife = 10
-	// expiringMemory is how long a certificate stays in the count after it was last in use. That keeps a client such as an
-	// hourly job in the count between its connections.
+	// expiringMemory is how long a client certificate that expires soon stays in the metric of such certificates after it
+	// was last in use. That keeps a client such as an hourly job counted between its connections.
 	expiringMemory = 2 * time.Hour
 	expiringMax    = 1024
 )
@@ -26,8 +26,8 @@ type expiringClients struct {
 
 type issued struct{ issuer, serial string }
 
-// note records that the certificate c is in use, if c expires soon. It returns true if c was not recorded before, and
-// has been recorded now.
+// note records that the certificate c is in use, if c is in the last tenth of its validity period. At most expiringMax
+// certificates are recorded. note returns true if c was not recorded before, and has been recorded now.
 //
 // note ignores a certificate that has already expired. Such a certificate can only belong to an old connection, whose
 // client may have got a new certificate long ago.

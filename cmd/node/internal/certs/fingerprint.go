@@ -8,10 +8,11 @@ const (
 	fingerprintUnloaded = "unreadable"
 )
 
-// Fingerprints summarizes which callers this side admits. It maps the name of each flag that decides this to a short
-// description or hash. Members that admit the same callers have the same values, no matter how their files are named,
-// ordered or encoded. Renewing a CA with the same name and key, or reissuing a CRL with the same entries, changes no
-// value.
+// Fingerprints summarizes which callers the TLS settings for clients, or those for peers, admit. It maps the flags for
+// client certificate authentication, the CA file and the CRL file to a short description or hash. It does not cover the
+// flags that allow only certain names. Members with the same CAs and revocations have the same values, no matter how
+// their files are named, ordered or encoded. Renewing a CA with the same name and key, or reissuing a CRL with the same
+// entries, changes no value.
 func (s *Set) Fingerprints() map[string]string {
 	required := "not required"
 	if s.cfg.listensWithTLS() && s.cfg.VerifiesClients() {

@@ -18,9 +18,10 @@ const (
 	// the gateway's memory budget does not cover it.
 	peerPendingMax = 1024
 	slotsMax       = 256
-	// slotTime is the longest time for which a handshake holds one of the limiter's slots. A handshake that takes longer
-	// is waiting for the network, and needs no processor. With slotsMax slots, at least 1,280 handshakes can therefore
-	// begin each second, however long the round trips are.
+	// slotTime is the longest time for which a handshake holds one of the limiter's slots, which bound the number of
+	// handshakes that compute at the same time. A handshake that takes longer is waiting for the network, and needs no
+	// processor. With slotsMax slots, at least 1,280 handshakes can therefore begin each second, however long the round
+	// trips are.
 	slotTime = 200 * time.Millisecond
 )
 
@@ -34,8 +35,8 @@ var (
 // On the peer port, it limits the number of unfinished handshakes, which bounds their memory. At that limit, a new
 // handshake aborts the oldest one, so that stalled connections cannot lock other peers out.
 //
-// On every port, a handshake must also wait for a slot once its ClientHello has arrived. That keeps a burst of
-// handshakes from taking the processors away from all other work.
+// On every port, a handshake must also wait for one of a fixed number of slots once its ClientHello has arrived. That
+// keeps a burst of handshakes from taking the processors away from all other work.
 type limiter struct {
 	pendingMax int
 	slots      chan struct{}

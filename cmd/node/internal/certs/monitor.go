@@ -16,8 +16,8 @@ import (
 )
 
 // These constants limit the log lines about rejected connections. Within logInterval, at most loggedCallersMax callers
-// are logged for each port and rule, and each caller only once. A line lists at most loggedNamesMax DNS names of a
-// certificate, and as many IP addresses.
+// are logged for each port and reason of rejection, and each caller only once. A line lists at most loggedNamesMax DNS
+// names of a certificate, and as many IP addresses.
 const (
 	logInterval      = 30 * time.Second
 	loggedCallersMax = 10

@@ -17,10 +17,11 @@ import (
 // keeps its raft streams, for as long as their connections last. In troupe, Poll checks every open connection again
 // whenever the revocations or the CA bundle change. The expiry or the renewal of a certificate closes no connection.
 //
-// The connections of a revoked certificate are closed at once. The connections whose CA was removed from the bundle are
-// not. At the last step of an ordinary CA rotation, that would hit nearly all connections, although their owners
-// already have new certificates. So those owners are first asked to reconnect, which fails no request, and their
-// connections are closed after reconnectGrace.
+// The connections of a revoked certificate are closed by that check. The connections whose CA is no longer trusted are
+// not closed immediately. At the last step of an ordinary CA rotation, that would hit nearly all connections, although
+// their owners already have new certificates. So those owners are first asked to reconnect, which fails no request, and
+// their connections are closed after reconnectGrace. The exception is peer connections that the member could not open
+// again (see stranded.go).
 
 // reconnectGrace is how long the requests on a connection have to finish after the connection's CA was removed.
 const reconnectGrace = 5 * time.Second
@@ -54,8 +55,9 @@ type openConn struct {
 
 	// The remaining fields are guarded by openConns.checking.
 
-	// passed holds the rules against which the connection was last checked. It is zero for a new connection, so that the
-	// next Poll checks the connection again: the files may have been reloaded during the handshake.
+	// passed holds the revocations and trusted CAs against which the connection was last checked. It is zero for a new
+	// connection, so that the next Poll checks the connection again: the files may have been reloaded during the
+	// handshake.
 	passed rules
 	// asked is the time at which the connection was first asked to reconnect, or zero.
 	asked time.Time

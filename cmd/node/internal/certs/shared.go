@@ -16,7 +16,8 @@ import (
 )
 
 // Members share their revocation lists for clients through raft, so each member rejects a client certificate that any
-// member's list has revoked.
+// member's list has revoked. A list is shared only if a CA in the member's bundle has signed it, and it has at most
+// revocations.ListMax entries.
 //
 // The lists for peers are not shared. The files with which a new member is set up can revoke the certificate of a
 // member that the quorum still needs. If all members applied that revocation, the cluster would lose its quorum, and
@@ -110,8 +111,9 @@ func shareable(file, bundle *material) *OwnLists {
 	return own
 }
 
-// NotInOwnFile counts the shared revocations that are missing from this member's CRL file. It considers only the
-// records of CAs that are in the member's bundle. It also returns the first examplesMax of the missing serial numbers.
+// NotInOwnFile counts the revocations that the members have shared through raft (records), but that are missing from
+// this member's CRL file. It considers only the records of CAs that are in the member's bundle. It also returns the
+// first examplesMax of the missing serial numbers.
 func (s *Set) NotInOwnFile(records []*revocations.Record) (count int, examples []string) {
 	var own revoked
 	if file := s.crl.loaded(); file != nil {
@@ -135,6 +137,7 @@ func (s *Set) NotInOwnFile(records []*revocations.Record) (count int, examples [
 }
 
 // findShared returns a certificate from the other end of a connection that a shared revocation record revokes, or nil.
+// A record is a revocation list that a member has published to all members through raft.
 //
 // The records of a CA stay in the database for ever, but they apply only while this member trusts that CA. A record
 // matches a certificate by the same rules as a list in revoked.find, except that the record identifies its CA by the

@@ -52,9 +52,9 @@ type strandedFiles struct {
 	own   ownPairs
 }
 
-// stranded reports whether peers would reject this member's current certificates. If so, the member should keep its
-// open peer connections even if t does not trust their CA. stranded logs a warning once for each combination of files.
-// The caller holds s.open.checking.
+// stranded reports whether peers would reject this member's current certificates. It is always false for the Set for
+// clients. If it is true, the member should keep its open peer connections even if their CA is not among the trusted
+// CAs t. stranded logs a warning once for each combination of files. The caller holds s.open.checking.
 func (s *Set) stranded(t *trust) bool {
 	if s.cfg.Side != Peer {
 		return false
@@ -75,9 +75,9 @@ func (s *Set) stranded(t *trust) bool {
 
 // whyStranded returns the reason why peers would reject the member's key pairs own, or nil.
 //
-// A pair that is untrusted or revoked is always a reason. Any other requirement is ignored if the member already failed
-// it when it opened its connections. The peers evidently do not enforce such a requirement, and it must not keep the
-// connections of a removed CA open for ever.
+// A pair that is untrusted or revoked is always a reason. Any other requirement, such as a key usage or a host name, is
+// ignored if the member already failed it when it opened its connections. The peers evidently do not enforce such a
+// requirement, and it must not keep the connections of a removed CA open for ever.
 func (s *Set) whyStranded(t *trust, own ownPairs) error {
 	for _, pair := range []*material{own.serving, own.dialing} {
 		switch {

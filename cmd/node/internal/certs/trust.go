@@ -62,8 +62,9 @@ func (t *trust) lacks(ca *x509.Certificate) bool {
 		!slices.ContainsFunc(t.replaced, func(r replacedCA) bool { return sameCA(r.certificate, ca) })
 }
 
-// replacedBy returns the CAs that get a grace period when next becomes the bundle. If next adds a CA, these are all CAs
-// of the current bundle that next lacks. If next adds no CA, there are none. t may be nil.
+// replacedBy returns the CAs that stay trusted for replacedCAGrace when next becomes the CA bundle. If next adds a CA
+// that t does not trust yet, these are all CAs of the current bundle that next lacks. Otherwise there are none. t may
+// be nil.
 func (t *trust) replacedBy(next *material) []*x509.Certificate {
 	if t == nil || !slices.ContainsFunc(next.certificates, t.lacks) {
 		return nil
@@ -118,7 +119,8 @@ func (s *Set) updateTrust(now time.Time) {
 }
 
 // revocationsFor returns the revocations that apply to a connection with these verified chains. They are the current
-// revocations, and those that were kept with any replaced CA in the chains.
+// revocations, and, for each CA in the chains that has left the bundle but is still trusted, the revocations that
+// applied when it left.
 func (s *Set) revocationsFor(chains [][]*x509.Certificate) []revoked {
 	all := s.revoked.Load().all()
 	for _, r := range s.trust.Load().replacedCAs() {

@@ -32,8 +32,8 @@ var errUnusable = errors.New("the new certificate is unusable")
 // the pair, or nil.
 type requirement func(pair *material) error
 
-// requirements returns the checks that the key pair of src must pass to be usable on this side. It returns nil if src
-// is a CA bundle or a CRL.
+// requirements returns the checks that the key pair of src must pass so that the member's clients or peers accept it.
+// It returns nil if src is a CA bundle or a CRL, or if the member uses a self-signed certificate.
 func (s *Set) requirements(src *source) (all []requirement) {
 	if s.cfg.selfSigned() {
 		return nil
@@ -106,9 +106,9 @@ func newFault(requirements []requirement, previous, next *material) error {
 	return nil
 }
 
-// checkUsable returns errUnusable if src should keep its previous key pair instead of loading next. Every Poll repeats
-// the check, so the member loads the new pair as soon as the previous pair is about to expire, is revoked, or has lost
-// its CA.
+// checkUsable returns errUnusable if src should keep its previous key pair instead of loading next, because next fails
+// a requirement, such as a key usage or a host name, that previous meets. Every Poll repeats the check, so the member
+// loads the new pair as soon as the previous pair is about to expire, is revoked, or has lost its CA.
 func (s *Set) checkUsable(src *source, previous, next *material, now time.Time) error {
 	fault := newFault(s.requirements(src), previous, next)
 	if fault == nil || previous.nearExpiry(now) || s.isRevoked(previous) {
