@@ -12,8 +12,8 @@ import (
 
 const (
 	promoteAfterDefault = 5 * time.Second
-	// replaceAfterDefault is how long a voter may be down before a standby replaces it. It is longer than a reboot takes,
-	// because the removal of the voter cannot be undone.
+	// replaceAfterDefault is the default for how long a voter may be down before a learner with --learner-role=standby
+	// replaces it. It is longer than a reboot takes, because the removal of the voter cannot be undone.
 	replaceAfterDefault = 5 * time.Minute
 )
 

@@ -20,8 +20,8 @@ const (
 // Retention parses --auto-compaction-mode and --auto-compaction-retention as etcd does. A plain number means hours in
 // periodic mode, and revisions in revision mode. Any other value is parsed as a duration.
 //
-// Two kinds of value turn automatic compaction off: a negative duration, with which etcd would compact several times a
-// second, and a number of hours that overflows time.Duration.
+// Besides 0 and "", two kinds of value turn automatic compaction off: a negative duration, with which etcd would
+// compact several times a second, and a number of hours that overflows time.Duration.
 func Retention(c *Config) (storeactor.Retention, error) {
 	const help = "--auto-compaction-retention is a number of hours or a duration such as 30m, " +
 		"or in revision mode a number of revisions; 0 turns it off"
@@ -59,8 +59,8 @@ func (c *Config) parseRetention() (number int64, period time.Duration, err error
 	return 0, period, err
 }
 
-// RetentionWarning returns a warning if --auto-compaction-retention is set to a value with which nothing is ever
-// compacted. Otherwise it returns "".
+// RetentionWarning returns a warning if --auto-compaction-retention is set to a nonzero value with which practically
+// nothing is compacted. Otherwise it returns "".
 //
 // One such value is a duration in revision mode. etcd takes the duration's nanoseconds as the number of revisions to
 // keep, and so does troupe. If troupe treated the value as a period, it would delete history that the cluster has kept
