@@ -43,8 +43,9 @@ func KeepInitialMemberID(cfg *config.Config, d raftactor.Disk, id proto.MemberID
 	return WriteSmall(d, initialMemberIDPath(cfg), []byte(id.String()+initialMemberIDSuffix(cfg)))
 }
 
-// DropNotes deletes the small state files from the data directory, because a restore needs an empty directory. It is
-// for a member that has neither a database nor a WAL. The small files describe those two, so they are obsolete.
+// DropNotes deletes small state files, such as member/findings and member/forced-out, from the data directory, because
+// a restore needs an empty directory. It is for a member that has neither a database nor a WAL. The small files
+// describe those two, so they are obsolete.
 func DropNotes(cfg *config.Config, d raftactor.Disk) error {
 	return errors.Join(d.RemoveAll(initialMemberIDPath(cfg)), d.RemoveAll(findings.Path(config.DataDir(cfg))),
 		d.RemoveAll(forcedOutPath(cfg)), d.RemoveAll(retentionPath(cfg)), d.RemoveAll(restoredRevisionPath(cfg)))

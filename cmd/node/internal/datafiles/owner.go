@@ -21,8 +21,10 @@ import (
 // have been started on a clone of m1's volume. Both processes could then vote with m1's ID.
 //
 // A member that was only renamed passes, because it still has one of its stored peer URLs. A member that has only moved
-// to new URLs passes if it has kept its name, and either is the only member or --initial-cluster still lists a stored
-// member under its stored name and URL.
+// to new URLs passes if it has kept its name, and one of two conditions holds. Either it is the only member, both in
+// the database and in --initial-cluster, or --initial-cluster still lists a stored member under its stored name and
+// URL. The check is skipped with --force-new-cluster, and if the database does not list the member that the WAL belongs
+// to.
 func (f *Files) CheckOwner(cfg *config.Config) error {
 	members, owner := f.Restored.Membership.Members, f.Restored.Membership.Member(f.Meta.Member)
 	own := config.URLStrings(cfg.AdvertisePeerURLs)

@@ -12,10 +12,11 @@ import (
 
 // The file member/restored-revision detects a database and a WAL that come from different restores.
 //
-// Every restore leaves its database at the same raft index. Suppose that an operator copies a newly restored database
-// next to a used WAL that began with an earlier restore. The indexes match, so the member would replay the old entries
-// on top of different data. Indexes alone cannot reject this pair, because a restored member that crashes before its
-// first database commit has files that look the same, and that member must be able to start.
+// All restores with the same number of members leave their databases at the same raft index. Suppose that an operator
+// copies a newly restored database next to a used WAL that began with an earlier restore. The indexes match, so the
+// member would replay the old entries on top of different data. Indexes alone cannot reject this pair, because a
+// restored member that crashes before its first database commit has files that look the same, and that member must be
+// able to start.
 //
 // So the file holds the revision of the restored database with which the WAL began. It holds 0 if another program or
 // release has run on the restored files first.
@@ -48,8 +49,9 @@ func (f *Files) WasRestored() bool {
 	return f.FromRestore() || f.restoredRevision != nil && f.Recovered != nil && f.Recovered.Start.Index > 0
 }
 
-// NoteRestoredRevision reads member/restored-revision, and writes that file if needed after a restore. It is called
-// before raft starts. A failure is only logged, and does not keep the member from serving.
+// NoteRestoredRevision reads member/restored-revision, which holds the revision of the restored database with which the
+// WAL began, and writes that file if needed after a restore. It is called before raft starts. A failure is only logged,
+// and does not keep the member from serving.
 func (f *Files) NoteRestoredRevision(cfg *config.Config, seams Seams) {
 	earlier, err := ReadSmall(seams.Disk, restoredRevisionPath(cfg))
 	f.restoredRevision = earlier

@@ -24,9 +24,10 @@ func retentionPath(cfg *config.Config) string {
 // Read implements storeactor.RetentionFile.
 func (f RetentionFile) Read() ([]byte, error) { return ReadSmall(f.Disk, retentionPath(f.Config)) }
 
-// Write implements storeactor.RetentionFile. It overwrites the file in place instead of calling WriteSmall. So it works
-// on a full disk, and does not recreate a data directory that was moved away. The write is not atomic, but a torn write
-// only delays a compaction.
+// Write implements storeactor.RetentionFile. It overwrites member/retention, which holds the ages of revisions for
+// automatic compaction, in place instead of calling WriteSmall. So it works on a full disk as long as the file need not
+// grow, and it does not recreate a data directory that was moved away. The write is not atomic, but a torn write only
+// delays a compaction.
 func (f RetentionFile) Write(content []byte) error {
 	file, err := f.Disk.Open(retentionPath(f.Config))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -14,8 +14,8 @@ import (
 func (f *Files) recordSyncs(cfg *config.Config, seams Seams) {
 	var err error
 	if dir := dirOf(cfg, seams.Disk); dir.SeparateWAL() {
-		// If the WAL was moved to --wal-dir, its sync point file may remain in the default directory. That file would make a
-		// later start without --wal-dir look like a corrupt WAL.
+		// If the WAL was moved to --wal-dir, the file that records how far it was synced may remain in the default directory.
+		// That file would make a later start without --wal-dir look like a corrupt WAL.
 		err = seams.Disk.RemoveAll(filepath.Join(dir.DefaultWAL(), raftactor.SyncPointFile))
 	}
 	if cfg.UnsafeNoFsync {

@@ -112,7 +112,8 @@ func (f *Files) checkWAL(cfg *config.Config, seams Seams, wal *raftactor.Recover
 // m1's WAL, for example, two processes would vote as m1.
 //
 // The check fails only if both the name and the peer URLs in the flags match a member other than the WAL's owner. One
-// of the two is not proof enough, because an operator may change a member's name or its URLs.
+// of the two is not proof enough, because an operator may change a member's name or its URLs. The check is skipped with
+// --force-new-cluster.
 func checkIdentity(cfg *config.Config, id proto.MemberID, m *proto.Membership) error {
 	owner := m.Member(id)
 	if cfg.WALDir == "" || cfg.ForceNewCluster || owner == nil || owner.Name == cfg.Name {
