@@ -50,8 +50,9 @@ var permanentErrors = []error{
 }
 
 // Discover registers the local member with the discovery service, and returns the new cluster in the syntax of
-// --initial-cluster. It waits until the service is reachable and all members have registered, or until ctx ends. A
-// member that registers again, as after a restart, keeps its place in the order of registration.
+// --initial-cluster. It waits until the service is reachable and all members have registered, or until ctx ends. It
+// gives up earlier on an error that only an operator can fix, such as a full cluster (see permanentErrors). A member
+// that registers again, as after a restart, keeps its place in the order of registration.
 func Discover(ctx context.Context, c *Config) (string, error) {
 	clientConfig, err := clientv3.NewClientConfig(&c.Client, zap.NewNop())
 	if err != nil {
