@@ -11,9 +11,10 @@ import (
 )
 
 const (
-	// batchPause determines how long a new batch collects renewals: one batchPause for each request that is in flight. For
-	// example, with a round trip of 600 ms, and another 600 ms for the leader to confirm its leadership, about 35 requests
-	// are in flight and a batch waits 35 ms.
+	// batchPause determines how long a new batch collects renewals: one batchPause for each request that is in flight, up
+	// to 100 of them. The batch is sent earlier if it is full, or if all those requests have finished. For example, with a
+	// round trip of 600 ms, and another 600 ms for the leader to confirm its leadership, about 35 requests are in flight
+	// and a batch waits 35 ms.
 	batchPause = time.Millisecond
 	// singlesMax limits the concurrent requests that renew a single lease. It thereby limits the connections to a leader
 	// that does not support batches.
@@ -30,9 +31,9 @@ type Leader interface {
 	RenewMany(ctx context.Context, peerURL string, ids []proto.LeaseID) ([]int64, error)
 }
 
-// Renewals sends lease renewals to the leader. Renewals that arrive while a request is in flight are combined into one
-// batch. So the round-trip time does not limit the rate of renewals, and they do not need one connection each. It is
-// safe for concurrent use.
+// Renewals sends lease renewals to the leader. Renewals that arrive while a request is in flight are combined into
+// batches, if the leader supports that. So the round-trip time does not limit the rate of renewals, and they do not
+// need one connection each. It is safe for concurrent use.
 type Renewals struct {
 	leader  Leader
 	singles chan struct{} // semaphore
@@ -101,9 +102,9 @@ func (r *Renewals) single(ctx context.Context, url string, id proto.LeaseID) (in
 	}
 }
 
-// join adds a renewal to the open batch, and returns the batch and the renewal's position in it. It returns nil if the
-// caller must send the renewal in a request of its own. That request is already counted in r.out, so the caller must
-// call ended afterwards.
+// join adds a renewal to the batch that has not been sent yet, and returns the batch and the renewal's position in it.
+// It returns nil if the caller must send the renewal in a request of its own. That request is already counted in r.out,
+// the number of requests in flight, so the caller must call ended afterwards.
 func (r *Renewals) join(url string, id proto.LeaseID) (b *batch, position int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
