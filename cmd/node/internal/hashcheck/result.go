@@ -44,8 +44,9 @@ func (s memberHashes) peersCompared() int {
 }
 
 // outliers returns the sorted IDs of the members whose hash differs from the hash of a majority of the cluster. If no
-// hash has a majority, it returns the members whose hash differs from this member's, and majority is false. As in etcd,
-// a CORRUPT alarm names the outliers, although their data may be the correct data.
+// hash has a majority, it returns the members whose hash differs from this member's, and majority is false. Members
+// whose hashes cannot be compared are left out. As in etcd, a CORRUPT alarm normally names the outliers, although their
+// data may be the correct data.
 func (s memberHashes) outliers() (ids []proto.MemberID, majority bool) {
 	groups, reference := s.groups(), s.hashes[s.self].Sum
 	for sum, members := range groups {
@@ -70,9 +71,9 @@ func (s memberHashes) initialSuspects() []proto.MemberID {
 	return nil
 }
 
-// periodicSuspects returns the outliers, and the peers that report a higher revision or compaction revision than the
-// cluster has. The arguments must come from a linearizable read that began after the peers responded, so that no
-// healthy peer can be ahead of them.
+// periodicSuspects returns the members whose hash differs (see outliers), and the peers that report a higher revision
+// or compaction revision than the cluster has. The arguments must come from a linearizable read that began after the
+// peers responded, so that no healthy peer can be ahead of them.
 func (s memberHashes) periodicSuspects(current, compacted proto.Revision) []proto.MemberID {
 	ids, _ := s.outliers()
 	for id, h := range s.hashes {
