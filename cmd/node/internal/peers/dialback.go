@@ -18,9 +18,10 @@ import (
 // expiry of two DNS caches of 30 s in a row, such as CoreDNS and a cache on the node.
 const dialBackMax = 90 * time.Second
 
-// unresolvedMax is the limit of the wait, instead of dialBackMax, if a voter's DNS lookup finds no address at all for
-// this member. A DNS cache may keep such a negative result for 30 s too. A shorter limit is still enough: two members
-// wait in turn before a rolling restart stops the third, and two waits together exceed 30 s.
+// unresolvedMax replaces dialBackMax as the longest time for which a restarted member waits for the other voters to
+// dial it, if a voter's DNS lookup finds no address at all for this member. A DNS cache may keep such a negative result
+// for 30 s too. A shorter limit is still enough: two members wait in turn before a rolling restart stops the third, and
+// two waits together exceed 30 s.
 const unresolvedMax = 20 * time.Second
 
 // DialBackPause is the pause between two calls of DialBack.AskVoters, and askVotersMax is the timeout of one call.
@@ -41,6 +42,7 @@ const (
 //   - The member rejects no request because of the wait.
 //   - The member waits for a voter that is down or cut off only until its first attempt to dial that voter has failed.
 //   - The leader does not wait. So a cluster with a quorum has a ready member, even after all members have restarted.
+//     Nor does a learner wait, or a member whose peer URLs have only IP addresses.
 //   - The wait ends after dialBackMax, because a firewall may block one direction permanently.
 //   - Once the wait has ended, it does not begin again.
 //
@@ -58,7 +60,7 @@ type DialBack struct {
 }
 
 // AskVoters queries the voters that have not dialed this member yet, and records whether any of them finds no DNS
-// address for this member. It does nothing once the wait is over.
+// address for this member. It does nothing once this member has stopped waiting to be dialed (see DialBack).
 func (d *DialBack) AskVoters(ctx context.Context, self proto.MemberID, members *proto.Membership,
 	uptime time.Duration) {
 	if d.over.Load() || uptime >= dialBackMax || members == nil {

@@ -29,9 +29,9 @@ type LeaderSpace struct {
 	responds bool
 }
 
-// Available reports whether another member is the leader and its disk is not full. It is used as
-// gateway.Config.LeaderHasSpace. A leader that runs etcd counts as having space if it responds, because etcd exits when
-// its disk is full.
+// Available reports whether another member is the leader and its disk is not full. It is false if the leader does not
+// respond, and the result is cached for leaderSpaceAge. It is used as gateway.Config.LeaderHasSpace. A leader that runs
+// etcd counts as having space if it responds, because etcd exits when its disk is full.
 func (l *LeaderSpace) Available() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -110,8 +110,8 @@ func (r *Relief) membersAt(ctx context.Context, leader *proto.Member) *proto.Mem
 }
 
 // canSpare reports whether the cluster keeps a quorum without the member self. The leader's database must be intact.
-// The leader and the voters that follow it must be a majority of all voters, counting only those that have reached the
-// index owed, and not counting self.
+// The leader and the voters that follow it must be a majority of all voters, not counting self. A voter counts only if
+// the leader reaches it, it has reached the raft index owed, and it can accept further entries (see keepsUp).
 //
 // Another voter that has lost its database counts only if its ID is higher than self. This keeps two such members from
 // leaving at the same time. If m1 and m2 have both lost their databases, m1 leaves and is repaired while m2 still
