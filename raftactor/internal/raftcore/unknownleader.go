@@ -13,9 +13,9 @@ import (
 )
 
 // Suppose m1 bootstraps a cluster, which grows to m1, m2 and m3. Later m1 starts without its volume, bootstraps a
-// cluster again, and accepts a write. The IDs are derived from the flags, and both timelines begin in term 2. So when
-// m2 leads and reaches m1, raft assumes that their logs are equal. m1 would keep its own write, and never get the
-// write that m2 has at that index.
+// cluster again, and accepts a write. The IDs are derived from the flags, and both timelines, the old cluster's log and
+// m1's new log, begin in term 2. So when m2 leads and reaches m1, raft assumes that their logs are equal. m1 would keep
+// its own write, and never get the write that m2 has at that index.
 //
 // Terms cannot reveal this, but the membership can. While m1 is the only voter, nobody can join without an entry in
 // m1's log. So a leader that m1's log never added belongs to another timeline, and m1 exits. m1 does not exit in
@@ -26,15 +26,17 @@ import (
 //
 // m1's role and term do not matter, because a restart changes them.
 //
-// m1 may also run on a copy of its volume from when it was alone. The error is still not ErrDataRolledBack, because a
-// repair would follow that error. m1's files look the same as those of a member that was restored on purpose, and a
-// repair would undo such a restore.
+// m1 may also run on a copy of its volume from when it was alone. The error is still not ErrDataRolledBack, because
+// that error can start an automatic repair, in which m1 gives up its files and rejoins as a new member. m1's files look
+// the same as those of a member that was restored on purpose, and a repair would undo such a restore.
 //
 // m1 drops all other messages from unknown senders. m3 may still regard m1 as the leader of term 2. Any response from
 // m1 would keep m3 from electing another leader, or give m3 a read index from the wrong timeline.
 
-// refuseUnknownSender reports whether this member is the sole voter and m comes from a member that it has never
-// listed, and so from another timeline. If that sender is a leader, it also makes this member exit.
+// refuseUnknownSender reports whether this member is the sole voter and m comes from a member that it has never listed,
+// and so from a cluster with different data. It returns false while a membership change or a snapshot is unapplied,
+// because that may add the sender. If m is an append, a heartbeat or a snapshot, which only a leader sends, a true
+// result also makes this member exit.
 func (c *Core) refuseUnknownSender(m *raftpb.Message) bool {
 	if !c.soleVoter() {
 		return false
