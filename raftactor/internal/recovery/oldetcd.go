@@ -30,10 +30,10 @@ var (
 const oldEtcdAdvice = "Or run `troupectl snapshot save FILE` against it, and restore that backup, which has no " +
 	"v2 keys, into new directories with `troupectl snapshot restore FILE`. The data is sound; keep it"
 
-// CheckOldEtcd returns an error for a data directory of etcd 3.5 or older from which troupe would lose v2 keys or
-// read other members than etcd does. Those versions of etcd rebuild a v2 store from the last .snap file and the WAL,
-// and take their members from that store. troupe reads only the database, and its own snapshots would replace that
-// .snap file.
+// CheckOldEtcd returns an error for a data directory of etcd 3.5 or older from which troupe would lose v2 keys or read
+// other members than etcd does. Those versions of etcd rebuild a v2 store from the last .snap file and the WAL, and
+// take their members from that store. troupe reads only the database, and its own snapshots would replace that .snap
+// file. v2 keys cause no error if troupe has served from the directory since they were written (see V2Keys).
 func CheckOldEtcd(d disk.Disk, snapDir string, r *wal.Recovered, db membership.DatabaseState) error {
 	v2, err := FindV2Keys(d, snapDir, r, db)
 	if err != nil {
@@ -110,8 +110,9 @@ func V2KeysError(keys []string) error {
 		errV2Keys, strings.TrimPrefix(slices.Min(keys), "/1"), oldEtcdAdvice)
 }
 
-// membersAtCommit returns m with the committed conf changes after the index after applied to it. All entries up to
-// applied count as committed, because etcd's commit index can be behind its database.
+// membersAtCommit returns the membership that results from m and the committed conf changes in r. It skips invalid
+// changes, and the entries up to the index after. All entries up to the index applied count as committed, because
+// etcd's commit index can be behind its database.
 func membersAtCommit(m *proto.Membership, after proto.Index, r *wal.Recovered, applied proto.Index,
 	learnersMax int) *proto.Membership {
 	commit := max(r.HardState.GetCommit(), uint64(applied))
