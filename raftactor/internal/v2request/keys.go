@@ -28,8 +28,8 @@ func digestOf(value string) digest {
 	return digest(sum[:])
 }
 
-// Change is the effect of one log entry on the keys of v2 clients. It holds digests instead of values, so that all
-// changes of a long log fit into memory.
+// Change is the effect of one log entry on the keys of v2 clients, or an entry's announcement that a member has
+// started. It holds digests instead of values, so that all changes of a long log fit into memory.
 type Change struct {
 	// Index is the index of the log entry.
 	Index uint64
@@ -207,8 +207,8 @@ func (k *Keys) delete(c Change) {
 	}
 }
 
-// queueOf returns the record that counts the in-order keys of name's directory. It returns nil if name does not look
-// like an in-order key, or if the directory has none.
+// queueOf returns the record that counts the in-order keys of name's directory, which are the numbered keys that v2
+// POST requests create. It returns nil if name does not look like an in-order key, or if the directory has none.
 func (k *Keys) queueOf(name string) *key {
 	if !isInOrder(name) {
 		return nil

@@ -11,9 +11,9 @@ import (
 	"troupe/proto"
 )
 
-// StartUser is the user name in the entry with which troupe announces its start. No member checks that name. It only
-// distinguishes the entry from the announcements of earlier troupe versions, which may have overlooked v2 keys and
-// served anyway.
+// StartUser is the user name in the raft entry with which a starting troupe member publishes its name and client URLs.
+// No member authenticates that user. The name only distinguishes the entry from those of troupe before 0.6, which may
+// have overlooked keys in etcd's v2 store and served anyway.
 const StartUser = "troupe"
 
 // fieldAttributes is the field ClusterMemberAttrSet of an InternalRaftRequest.
