@@ -10,10 +10,10 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// Abandon makes the log stop depending on a segment in which a Reader has found corruption. If that segment is the
-// one being written, the log begins a new segment after the next write. Space reports Damaged, so that the caller
-// takes a snapshot, after which no start needs the corrupt segment. Abandon returns false if the segment was already
-// abandoned or is not part of the log.
+// Abandon makes the log stop depending on a segment in which a Reader has found corruption. If that segment is the one
+// being written, the log begins a new segment after the next write, or later if it must wait for the caller to supply
+// one (see UseSpares). Log.Space reports Damaged, so that the caller takes a snapshot, after which no start needs the
+// corrupt segment. Abandon returns false if the segment was already abandoned or is not part of the log.
 func (l *Log) Abandon(damage *LogDamage) bool {
 	s, ok := parseSegmentName(path.Base(damage.File))
 	if !ok || s.number < l.soundFrom.Load() || s.number > l.tail().number {

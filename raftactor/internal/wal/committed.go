@@ -17,8 +17,9 @@ import (
 // ErrNotRetained means that the requested entries were purged, or that a leader's snapshot took their place.
 var ErrNotRetained = errors.New("the WAL does not hold these entries")
 
-// Reader reads committed entries from the segments on disk, released ones included, while a Log appends to them. It
-// takes no lock and keeps no file open between calls. It is not safe for concurrent use.
+// Reader reads committed entries from the segments on disk while a Log appends to them. That includes old segments that
+// a snapshot has made unnecessary for a start (see Log.Release). A Reader takes no lock and keeps no file open between
+// calls. It is not safe for concurrent use.
 type Reader struct {
 	disk disk.Disk
 	dir  string

@@ -51,8 +51,8 @@
 //   - Nothing from the record's offset on resembles a record.
 //
 // After a torn write, Open copies the segment to NAME.broken and truncates it, unless [SyncPointFile] shows that the
-// record had been synced. Open also tolerates corruption in the segments before the last snapshot, and an empty
-// segment that never held a record.
+// record had been synced. On a full disk it skips the copy. Open also tolerates corruption in the segments before the
+// last snapshot, and an empty segment that never held a record.
 //
 // Any other invalid record, and any sequence of records that raft cannot have produced, is reported as a [LogDamage]
 // and left unchanged. [Salvage] can read past such corruption. A failed read counts neither as a torn write nor as

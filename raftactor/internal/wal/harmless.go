@@ -78,9 +78,9 @@ func isEmpty(d disk.Disk, name string) (bool, error) {
 	return scanner.zeros(0, scanner.size)
 }
 
-// ignoreEmpty accepts the empty segments that follow the log's last used segment, if they provably never held a
-// record. Otherwise it returns a LogDamage. The proof is that the last used segment still ends in preallocated zeros,
-// because a segment is truncated to its content before the next segment gets its name.
+// ignoreEmpty accepts the empty segments that follow the log's last used segment, if they provably never held a record.
+// Otherwise it returns a LogDamage. The proof is that the last used segment is not torn and still ends in preallocated
+// zeros, because a segment is truncated to its content before the next segment gets its name.
 func (l *Log) ignoreEmpty(empty []segment, r *Recovered) error {
 	for _, s := range empty {
 		size, err := l.tail().file.Size()

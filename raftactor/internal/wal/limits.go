@@ -16,9 +16,9 @@ const (
 	segmentBytes = 64_000_000
 	// segmentHeadBytesMax bounds the records that every segment begins with: checksum, metadata, hard state.
 	segmentHeadBytesMax = 256
-	// The log wants its next segment prepared once 1/spareAtPart of the current segment is used, at the latest. An idle
-	// member thus occupies only one segment, and a busy member can write three quarters of a segment while the next is
-	// being prepared.
+	// The log wants its next segment prepared once 1/spareAtPart of the current segment is used, at the latest. A member
+	// that has written little thus occupies only one segment, and a busy member can write three quarters of a segment
+	// while the next is being prepared.
 	spareAtPart = 4
 	// Space.Reserve is 1/logReservePart of a segment, or 4 MB. The last quarter of the reserve is enough for thousands
 	// of elections.

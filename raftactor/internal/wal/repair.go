@@ -40,8 +40,8 @@ func (l *Log) resume(torn bool) (uncopied bool, err error) {
 	return uncopied, l.disk.SyncDir(path.Dir(l.dir), disk.OpenParent)
 }
 
-// rewriteUnsynced rewrites the records of the last segment that follow the position in SyncPointFile. If that file
-// has no position for this segment, it rewrites all records of the segment.
+// rewriteUnsynced rewrites the records of the last segment that follow the last position known to be synced, which
+// SyncPointFile records. If that file has no position for this segment, it rewrites all records of the segment.
 //
 // Suppose the sync of entry 7 has failed, and the member has exited. Linux keeps those pages readable, but has marked
 // them clean, so another sync does not write them. A start that only synced would go on to acknowledge entries 8 and
@@ -115,8 +115,9 @@ func (l *Log) repairTail() (uncopied bool, err error) {
 }
 
 // reserveTail preallocates the rest of the last segment, which may have lost its preallocation by being copied or
-// truncated. If there is no spare segment, the last segment must also hold Space.Reserve, even if that takes it
-// beyond the usual size. On a full disk, reserveTail tries smaller sizes.
+// truncated. If no next segment has been prepared, the last segment must also hold Space.Reserve, the space kept for
+// elections and deletions, even if that takes it beyond the usual size. On a full disk, reserveTail tries smaller
+// sizes.
 func (l *Log) reserveTail() error {
 	size, err := l.tail().file.Size()
 	if err != nil {

@@ -30,9 +30,9 @@ func (l *Log) SegmentsFrom(index proto.Index) int {
 	return l.Segments() - max(0, segmentFor(l.released, index))
 }
 
-// load reads the segments that a start needs, and at least the newest segmentsMin segments. Older segments are only
-// retained for a Reader, and become the log's released segments. So do the segments before a gap in the sequence
-// numbers.
+// load reads the segments that a start needs, and at least the newest segmentsMin segments. Older segments are not
+// loaded, and go into Log.released, which means that a Reader may use them and Purge may delete them. The segments
+// before a gap in the sequence numbers go there too, only to be purged.
 func load(d disk.Disk, dir string, omit omission, segmentsMin int) (*Log, *Recovered, error) {
 	all, err := listAllSegments(d, dir)
 	if err != nil {
@@ -55,8 +55,9 @@ func load(d disk.Disk, dir string, omit omission, segmentsMin int) (*Log, *Recov
 	return log, recovered, nil
 }
 
-// loadRun loads the newest segments of run, which is a series of consecutive segments. If it finds corruption, it
-// tries again with only the segments that a purge after the newest snapshot would leave.
+// loadRun loads the newest segments of run, which is a series of consecutive segments. If it finds corruption, it tries
+// again with only the segments that a purge after the newest snapshot would leave. If these are corrupt too, or the
+// newest snapshot record turns out not to be valid, it loads all of run.
 func loadRun(d disk.Disk, dir string, run []segment, omit omission, segmentsMin int) (*Log, *Recovered, error) {
 	var err error
 	if omit.newestSnapshot, err = newestSnapshot(d, dir, run); err != nil {

@@ -48,8 +48,9 @@ func Salvage(d disk.Disk, dir string, after proto.Index) (*Salvaged, error) {
 			return nil, err
 		}
 	}
-	// Here SyncPointFile counts even if the segments are copies of those for which it was written. That is safe, because
-	// it can only make the result less certain. So can a failure to read it.
+	// SyncPointFile records how far the log was synced. Open ignores it next to copies of the segments for which it was
+	// written, but Salvage does not. That is safe, because the file can only make Salvage report that more of the log may
+	// be lost. So can a failure to read the file.
 	meta, point, err := readSyncPoint(d, dir)
 	s.EndLost = s.skipped || len(segments) == 0 || err != nil
 	if s.Meta == (LogMeta{}) {

@@ -15,8 +15,9 @@ import (
 )
 
 // The segments alone do not show whether a crash tore an unsynced write or the disk lost a synced write, because both
-// end in zeros. So after each sync, the log writes a note to SyncPointFile with the position up to which it is
-// durable. A log that ends before that position is corrupt.
+// end in zeros. So after a sync, the log writes a note to SyncPointFile with the position up to which it is durable. It
+// does so only after RecordSyncs, and not for a sync that only raises the commit index. A log that ends before that
+// position is corrupt.
 //
 // The note is written after the sync that it reports, and is not synced itself. A power cut can therefore leave the
 // note behind the log, but never ahead of it. Programs that do not know the file only append to the log, so the note
@@ -64,8 +65,9 @@ func identify(segments []segment) (ids identities, _ error) {
 	return ids, nil
 }
 
-// identifyTail records the file identity of a new segment. It ignores an error: without the identity, SyncPointFile
-// does not count at the next start, which is no reason to stop the member.
+// identifyTail records the file identity of a new segment, which ties the synced position in SyncPointFile to this very
+// file and not to a copy. It ignores an error. Without the identity, the next start ignores that position, which is no
+// reason to stop the member.
 func (l *Log) identifyTail() {
 	id, _ := l.tail().file.Identity()
 	l.identities = l.identities.next(id)
@@ -210,8 +212,8 @@ func (p syncPoint) beyond(segment uint64, offset int64) bool {
 	return p.segment > segment || p.segment == segment && p.offset > offset
 }
 
-// writtenFor reports whether p was recorded for l's segment files, and not for the originals of which they are
-// copies. It compares the file identity of the newest segment that both p and l have.
+// writtenFor reports whether the synced position p was recorded for l's segment files, and not for the originals of
+// which they are copies. It compares the file identity of the newest segment that both p and l have.
 func (p syncPoint) writtenFor(l *Log) bool {
 	shared := min(p.segment, l.tail().number)
 	noted, found := p.segment-shared, l.tail().number-shared
@@ -219,7 +221,8 @@ func (p syncPoint) writtenFor(l *Log) bool {
 }
 
 // checkSyncPoint returns a LogDamage if the log's valid records end before the position that SyncPointFile reports as
-// synced. end is the offset in the last segment at which the valid records end.
+// synced. end is the offset in the last segment at which the valid records end. There is no error if the file was
+// written by another member or cluster, or for other segment files, such as the originals of copied segments.
 func (l *Log) checkSyncPoint(end int64, r *Recovered) error {
 	meta, point, err := readSyncPoint(l.disk, l.dir)
 	if err != nil {
@@ -233,8 +236,8 @@ func (l *Log) checkSyncPoint(end int64, r *Recovered) error {
 	if !point.beyond(l.tail().number, end) {
 		return nil
 	}
-	// A file from troupe 0.5.0 has no identities, so copied segments cannot be recognized. As in that version, the file
-	// counts unless the log is untorn, fully committed, and has seen no election.
+	// A file from troupe 0.5.0 lacks the identities of the segment files, so copied segments cannot be recognized. As in
+	// that version, its synced position is trusted unless the log is untorn, fully committed, and has seen no election.
 	unused := r.HardState.GetTerm() <= 1 && !r.Repaired && r.Last() == proto.Index(r.HardState.GetCommit())
 	if counts := point.writtenFor(l) || point.unidentified && !unused; !counts {
 		r.OriginalLast = point.last

@@ -24,8 +24,9 @@ type Traced struct {
 	IdentitiesNoted bool
 }
 
-// Trace reads all segments, and calls visit with each entry, including entries that a later entry overwrites. It
-// takes no lock, so the caller may have the log open, but nobody may be writing to the log.
+// Trace reads the segments after the last gap in their numbers, which are normally all segments. It calls visit with
+// each entry, including entries that a later entry overwrites. It takes no lock, so the caller may have the log open,
+// but nobody may be writing to the log.
 func Trace(d disk.Disk, dir string, visit func(*raftpb.Entry)) (_ Traced, err error) {
 	segments, err := listSegments(d, dir)
 	if err != nil {
