@@ -10,13 +10,13 @@ import (
 	"troupe/raftactor/internal/wal"
 )
 
-// walDamaged tells the wal actor that a read for a follower or for the Tail has found corruption. The member keeps
-// running, because it does not read its own state from the segments after its start. If the mailbox is full, the
-// report is dropped, and the next read of that part repeats it.
+// walDamaged tells the wal actor that a read for a follower or for the continuous backup (Tail) has found corruption in
+// a segment. The member keeps running, because it does not read its own state from the segments after its start. If the
+// mailbox is full, the report is dropped, and the next read of that part repeats it.
 type walDamaged struct{ damage *wal.LogDamage }
 
-// walUnreadable tells the wal actor that a read for a follower or for the Tail has failed with an I/O error. That
-// does not count as corruption yet. A job first reads the same part again.
+// walUnreadable tells the wal actor that a read for a follower or for the continuous backup (Tail) has failed with an
+// I/O error. That does not count as corruption yet. A background job first reads the same part again.
 type walUnreadable struct{ failure *wal.ReadFailure }
 
 // walReread is the result of the job that rereads a part of a segment after an I/O error. damage is nil if the part

@@ -4,8 +4,9 @@ import (
 	"troupe/proto"
 )
 
-// Retain tells the wal actor which segments other members may still need, in addition to Config.SegmentsKept. The
-// raft actor sends it whenever that changes, and gets no response. The zero value retains no segment.
+// Retain tells the wal actor which segments are still needed, even beyond Config.SegmentsKept. The raft actor sends it
+// for the followers that are behind, and the Tail for the continuous backup. Neither gets a response. The zero value
+// retains no segment.
 type Retain struct {
 	// Tail is true if the message comes from the Tail. The wal actor stores the Tail's request and raft's request
 	// separately, and keeps the segments for both.
@@ -34,10 +35,11 @@ func (a *walActor) onRetain(m Retain) {
 	}
 }
 
-// purgeReleased deletes segments after a snapshot that has released the given number of them. Normally it deletes one
-// segment, and the purge timer deletes the rest. If the timer is still running from an earlier purge, it deletes all
-// surplus segments at once. But segments that were retained can be many, so if there are any, it deletes only as many
-// segments as the snapshot has released.
+// purgeReleased deletes segments after a snapshot. released is the number of segments that the snapshot has made
+// unnecessary for a start. Normally purgeReleased deletes one segment, and the purge timer deletes the rest. If the
+// timer is still running from an earlier purge, it deletes at once all segments that need not be kept. But there can be
+// many of those if segments have been kept for a Retain request. In that case it deletes only as many as the snapshot
+// has made unnecessary, unless the disk is short of space.
 func (a *walActor) purgeReleased(released int) {
 	switch {
 	case !a.purgeScheduled:
@@ -49,9 +51,10 @@ func (a *walActor) purgeReleased(released int) {
 	}
 }
 
-// purgeSegments deletes up to n surplus segments, or more if the disk is short of space. It leaves the rest to a
-// timer, because each deletion delays appends. The timer also runs while segments are retained, so that those are
-// deleted as soon as the disk is short of space.
+// purgeSegments deletes up to n segments that neither a start, nor Config.SegmentsKept, nor a Retain request needs. If
+// the disk is short of space it may delete more, but never a segment that a start needs. It leaves the rest to a timer,
+// because each deletion delays appends. The timer also runs while segments are kept for a Retain request, so that those
+// are deleted soon after the disk runs short of space. With a negative Config.SegmentsKept, nothing is deleted.
 func (a *walActor) purgeSegments(n int) {
 	log, configured := a.cfg.Log, a.cfg.SegmentsKept
 	if configured < 0 {
@@ -104,9 +107,10 @@ func (a *walActor) freeBytesMin() int64 {
 }
 
 // shareShortBytes returns how many bytes of retained segments must be deleted to make Config.AvailablePercent of the
-// file system available. If other files have filled the file system, deleting all retained segments would gain next
-// to nothing. So retained segments may always use retainedPercentMin percent of the space that would be available
-// without them.
+// file system available. Retained segments are those beyond Config.SegmentsKept that are kept for followers or for the
+// continuous backup. If other files have filled the file system, deleting all retained segments would gain next to
+// nothing. So retained segments may always use retainedPercentMin percent of the space that would be available without
+// them.
 func (a *walActor) shareShortBytes() int64 {
 	if a.cfg.AvailablePercent == 0 {
 		return 0

@@ -8,9 +8,9 @@ import (
 // FreeSpace is how much the WAL is sure to accept, even if the disk fills up. The wal actor measures it, and the raft
 // actor admits entries against it. The zero value means no limit.
 //
-// The WAL writes into preallocated space. So a full disk does not fail an append. It fails the preallocation of the
-// next segment, long before anything is lost. From then on the free space only shrinks, and its last part is kept for
-// the most important entries (see Use).
+// The WAL writes into preallocated space, except for an Oversized append. So a full disk does not fail an ordinary
+// append. It fails the preallocation of the next segment, long before anything is lost. Until a preallocation succeeds
+// again, the free space only shrinks, and its last part is kept for the most important entries (see Use).
 type FreeSpace struct {
 	// Limited is false if there is no limit, in which case Bytes has no meaning.
 	Limited bool
@@ -35,12 +35,13 @@ type Use uint8
 const (
 	// UseClient is an ordinary client request or a membership change. It must leave the whole reserve free.
 	UseClient Use = iota
-	// UseFreeing is a request that frees space or reports the lack of space: a deletion, a compaction, a lease
-	// revocation or an alarm. It must leave half of the reserve free.
+	// UseFreeing is a request that frees space or reports the lack of space: a deletion, a compaction, a lease revocation
+	// or an alarm. It must leave half of FreeSpace.Reserve free, which is the last part of the WAL's preallocated space.
 	UseFreeing
 	// UseOwn is an entry that the cluster itself proposes, or that a follower gets from its leader. It must leave a
-	// quarter of the reserve free. That quarter is for records that are written without a check for space: raft's terms
-	// and votes, the first entry of each term, and snapshot records.
+	// quarter of FreeSpace.Reserve free, which is the last part of the WAL's preallocated space. That quarter is for
+	// records that are written without a check for space: raft's terms and votes, the first entry of each term, and
+	// snapshot records.
 	UseOwn
 )
 
