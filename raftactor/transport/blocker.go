@@ -41,8 +41,9 @@ func closedByPeer(err error) bool {
 		errors.Is(err, syscall.EPIPE)
 }
 
-// Blocker returns a text that explains why a running peer cannot communicate with this member, and what to do about
-// it. It returns "" if every peer is reachable or seems to be down.
+// Blocker returns a text that explains why a running peer cannot communicate with this member, and what to do about it.
+// It recognizes another cluster ID, and a certificate or TLS settings that either side rejects. It returns "" if no
+// peer has such a problem.
 func (t *Transport) Blocker() string {
 	peers := t.table.Load().peers
 	for _, id := range slices.Sorted(maps.Keys(peers)) {
@@ -53,8 +54,9 @@ func (t *Transport) Blocker() string {
 	return ""
 }
 
-// noteBlocker updates p.blocker from the error of a failed request to the URL base. An error that suggests that the
-// peer is down clears p.blocker, and an inconclusive error leaves it unchanged.
+// noteBlocker updates p.blocker, the text that explains why a running peer cannot communicate with this member. err is
+// the error of a failed request to the URL base. An error that suggests that the peer is down clears p.blocker, and an
+// inconclusive error leaves it unchanged.
 func (p *peer) noteBlocker(base string, err error) {
 	foreign, isForeign := errors.AsType[foreignClusterError](err)
 	handshake, inHandshake := errors.AsType[handshakeError](err)

@@ -25,8 +25,8 @@ func Condense(messages []*raftpb.Message) (kept []*raftpb.Message) {
 }
 
 // combine returns one message that replaces two messages of the same type, or nil if both are needed. Messages of
-// different terms are never combined. That matters for proposals: a write that was appended in another term than the
-// one it is marked with could be applied twice.
+// different terms are never combined. That matters for proposals. A MsgProp with a Term may be appended only in that
+// term, because its sender repeats it in a later term. Under another Term, the write could be applied twice.
 func combine(first, next *raftpb.Message) *raftpb.Message {
 	if first.GetFrom() != next.GetFrom() || first.GetTerm() != next.GetTerm() {
 		return nil

@@ -10,10 +10,11 @@
 // # Sending
 //
 // Each peer has an actor for each of its streams, whose mailbox is the only queue: raft/peer/ID/appends for appends,
-// and raft/peer/ID for the rest. Heartbeats and votes therefore never wait for appends on a slow link. They also use
-// the mailbox's Control lane, where forwarded proposals cannot displace them. Each actor encodes its messages and
-// writes them to the connection itself, so a slow peer blocks only its own actors. A message that does not fit in the
-// mailbox, or cannot be written, is dropped and reported to raft.
+// and raft/peer/ID for the rest. Heartbeats and votes therefore do not wait for appends on a slow link, except while
+// only the message stream is open, which then carries the appends too. They also use the mailbox's priority lane,
+// Control, where forwarded proposals cannot displace them. Each actor encodes its messages and writes them to the
+// connection itself, so a slow peer blocks only its own actors. A message that does not fit in the mailbox, or cannot
+// be written, is dropped and reported to raft.
 //
 // The receiver of a stream dials it. So a member that its peers cannot dial has no stream on which to send, and uses
 // the pipeline. Pipeline requests overlap, but appends are written in order. Messages that wait for the pipeline are

@@ -12,8 +12,9 @@ import (
 	"troupe/raftactor/transport/internal/codec"
 )
 
-// The kernel closes the sockets of an exiting process one after the other, so a single check could come too early. A
-// peer is therefore checked several times, after pauses that double from downPauseFirst to downPauseLast.
+// The kernel closes the sockets of an exiting process one after the other, so a single check of whether a peer is down
+// could come too early. A peer is therefore checked several times, after pauses that double from downPauseFirst to
+// downPauseLast.
 const (
 	downPauseFirst = time.Millisecond
 	downPauseLast  = 512 * time.Millisecond

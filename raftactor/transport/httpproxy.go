@@ -10,8 +10,9 @@ import (
 	"troupe/raftactor/transport/internal/hedge"
 )
 
-// directHeadStart is how long a request waits for the test of the direct route before it uses the proxy. The wait is
-// limited because a firewall may silently drop the test's packets.
+// directHeadStart is how long a request to an http peer waits for the test of whether that peer can be dialed directly,
+// before the request goes through HTTP_PROXY. The wait is limited because a firewall may silently drop the test's
+// packets.
 const directHeadStart = 300 * time.Millisecond
 
 // httpRoute records whether requests to an http peer go through HTTP_PROXY.

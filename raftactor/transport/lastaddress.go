@@ -12,8 +12,9 @@ import (
 const lastAddressesMax = 256
 
 // lastAddresses remembers the IP address at which each host name was last reached, and dials that address while the
-// resolver fails. troupe replaces an inactive stream with a new connection, whereas etcd waits for the stream to
-// recover. Without lastAddresses, a healed link would therefore also need working DNS.
+// resolver fails. A response that the name does not exist is not such a failure. troupe replaces an inactive stream
+// with a new connection, whereas etcd waits for the stream to recover. Without lastAddresses, a healed link would
+// therefore also need working DNS.
 //
 // It is used only for streams. A stream request names its recipient, so another member that has taken over the
 // address rejects the request.

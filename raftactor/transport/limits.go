@@ -69,8 +69,9 @@ const (
 	idleBufferBytesMax = 256 << 10
 )
 
-// mailbox is the policy of the peer actors. The Normal lane holds a leader's 16 MiB of appends in flight or a
-// follower's 64 MiB of forwarded proposals, with their overhead.
+// mailbox sets the queue limits of the actors that send to peers. The first lane, Control, is for everything but
+// appends and proposals. The second lane, Normal, has space for a leader's 16 MiB of appends in flight or a follower's
+// 64 MiB of forwarded proposals, with their overhead.
 var mailbox = actors.Lanes(
 	actors.Batch[outgoing](actors.Bound{Messages: 4096, Bytes: 4 << 20}, actors.Bound{Messages: 512, Bytes: 256 << 10}),
 	actors.Batch[outgoing](actors.Bound{Messages: 16384, Bytes: 96 << 20}, actors.Bound{Messages: 512, Bytes: 256 << 10}),

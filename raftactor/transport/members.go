@@ -25,8 +25,9 @@ func (t *Transport) isRemoved(id proto.MemberID) bool {
 	return found
 }
 
-// SetMembers adds, updates and removes peers to match the membership, which may be empty. It does not wait for the
-// network. New URLs apply from the next dial; open streams stay open.
+// SetMembers adds, updates and removes peers to match the membership, which may be empty. Peers that the membership has
+// never listed, from Config.Seeds or from incoming requests, stay unless they are listed as removed. SetMembers does
+// not wait for the network. New URLs apply from the next dial; open streams stay open.
 func (t *Transport) SetMembers(membership *proto.Membership) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -75,7 +76,8 @@ func (t *Transport) reportOtherCluster(header http.Header) {
 }
 
 // heardFrom records a request from a sender in this cluster. If the sender is not in the membership, it becomes a
-// remote: a peer that is reached only by pipeline, at the URLs in the request's header.
+// remote: a peer that is reached only by POST requests (the pipeline), at the URLs in the request's header. A removed
+// member is ignored, and so is an unlisted sender with no URL or more than remoteURLsMax.
 func (t *Transport) heardFrom(id proto.MemberID, header http.Header) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

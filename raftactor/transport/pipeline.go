@@ -56,8 +56,9 @@ func (e *epoch) await(event <-chan struct{}) {
 //     dead peer.
 //   - If a stream opens meanwhile, the remaining messages are sent on the stream.
 //
-// The batch ends with a pause that grows with the number of running requests. The messages that collect in the
-// mailbox during that pause form the next batch, and are condensed together.
+// While requests overlap, each append and the end of the batch are followed by a pause that grows with the number of
+// running requests. The messages that collect in the mailbox meanwhile form the next batch. If the last request
+// succeeded, Condense merges that batch into fewer messages.
 func (s *sender) sendByPipeline(messages []*raftpb.Message, callers callerIndex) {
 	if s.posted.Load() {
 		messages = Condense(messages)

@@ -9,8 +9,9 @@ import (
 // leaves.
 const routesMax = 256
 
-// Routes remembers how each peer address was last reached. All connections of a member share one Routes, so that only
-// the first connection to a peer has to find a route that works. It is safe for concurrent use.
+// Routes remembers how each peer address was last reached: from which source address, and whether through HTTP_PROXY.
+// All connections of a member share one Routes, so that only the first connection to a peer has to find a route that
+// works. It is safe for concurrent use.
 type Routes struct {
 	ownHosts []string
 

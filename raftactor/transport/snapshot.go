@@ -82,8 +82,8 @@ func (p *peer) sendSnapshot(job context.Context, m *raftpb.Message) error {
 }
 
 // snapshotBody reads the database for a snapshot request, and returns an error if the database does not have the
-// announced length. The protocol has no checksum. The receiver detects an incomplete database only because net/http
-// omits the final chunk after such a read error.
+// announced length. The protocol has no checksum. The receiver's transport detects an incomplete database only because
+// net/http omits the final chunk after such a read error.
 type snapshotBody struct {
 	mu        sync.Mutex // net/http may still read after an early response
 	database  io.ReadCloser

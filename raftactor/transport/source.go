@@ -36,7 +36,7 @@ func (d *directDialer) dial(ctx context.Context, address string) (net.Conn, erro
 }
 
 // dialTLS returns a connection with TLS. If the peer rejects the connection, the next dial uses the other source
-// address: the advertised address instead of the kernel's choice, or the reverse.
+// address, if there is one: the advertised address instead of the kernel's choice, or the reverse.
 func (d *directDialer) dialTLS(ctx context.Context, address string) (net.Conn, error) {
 	socket, source, err := d.connect(ctx, address)
 	if err != nil {
@@ -65,7 +65,8 @@ func (d *directDialer) dialTLS(ctx context.Context, address string) (net.Conn, e
 	}}, nil
 }
 
-// connect dials from the source address that is remembered for address, and if that fails, from the other source. It
+// connect dials from the source address that is remembered for address: the kernel's choice or this member's advertised
+// address. If that fails, it tries the other of the two, unless there is none or the peer has evidently stopped. It
 // returns the source that it has used, which is the zero value for the kernel's choice.
 func (d *directDialer) connect(ctx context.Context, address string) (net.Conn, netip.Addr, error) {
 	known := d.routes.get(address)
@@ -117,9 +118,9 @@ func (d *directDialer) connectFrom(ctx context.Context, source netip.Addr, addre
 	return rawsocket.Wrap(conn), nil
 }
 
-// otherSource returns the source address to try after a connection from the source failed has failed. The zero
-// address stands for the kernel's choice. ok is false in the usual case, in which the kernel already picks an
-// advertised address.
+// otherSource returns the source address to try next. failed is the source of the connection that has failed, and the
+// zero address stands for the kernel's choice. ok is false if there is no alternative to the kernel's choice. That is
+// usually so because the kernel already picks an advertised address.
 func (d *directDialer) otherSource(ctx context.Context, failed netip.Addr, remote net.Addr) (_ netip.Addr, ok bool) {
 	if failed.IsValid() {
 		return netip.Addr{}, true

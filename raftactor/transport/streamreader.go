@@ -37,9 +37,9 @@ func (p *peer) readStreams(kind codec.Kind) {
 	}
 }
 
-// readStream receives messages until the stream ends. If the stream delivers nothing for the read timeout, it counts
-// as lost, and next is called to open a replacement. The old stream is still read for a while. It may hold forwarded
-// proposals, which nobody sends again, and which TCP delivers once a short partition has ended.
+// readStream receives messages until the stream ends. If the stream delivers nothing for the read timeout, it counts as
+// lost, and next is called to open a replacement. The old stream is still read for a while. It may hold forwarded
+// proposals, which the transport never sends again, and which TCP delivers once a short partition has ended.
 func (p *peer) readStream(kind codec.Kind, body io.Reader, next func()) {
 	p.logStreamOpened("stream-reader-type", kind)
 	p.status.streamOpened()
