@@ -20,9 +20,10 @@ import (
 	"troupe/raftactor/transport/internal/hedge"
 )
 
-// Client calls the peer API of other members. Each method makes one attempt, limited only by its context. If the HTTP
-// client comes from transport.NewHTTPClient, a dead connection in the pool does not delay a call. A Client is safe
-// for concurrent use.
+// Client calls the peer API of other members. No method retries after an error, and a call is limited only by its
+// context. If the HTTP client comes from transport.NewHTTPClient, a dead connection in the pool delays a call only
+// briefly, because a repeatable request whose response is late is also sent on a new connection. A Client is safe for
+// concurrent use.
 type Client struct{ http *http.Client }
 
 // NewClient returns a Client that sends its requests through c.

@@ -31,8 +31,9 @@ type DataQuestion struct {
 	Comparer
 	// After is an index that the peer must have applied before it responds.
 	After proto.Index `json:"after"`
-	// Revision is the current revision of the requesting member. The peer describes its data at the lower of this
-	// revision and its own. It leaves that description out if the lower revision equals Compared.
+	// Revision is the current revision of the requesting member. The peer responds with a checksum of its data
+	// (DataResponse.Digest or Record) at the lower of this revision and its own. It leaves that checksum out if the lower
+	// revision equals Compared.
 	Revision proto.Revision `json:"revision"`
 	// Compared is a revision at which the two members are already known to agree, or 0.
 	Compared proto.Revision `json:"compared"`
@@ -55,9 +56,9 @@ type DataResponse struct {
 	// AskerStarted reports whether the responder's member list has client URLs for the requesting member, which shows
 	// that this member has started before. It is nil if the requesting member is not in the list.
 	AskerStarted *bool `json:"askerStarted,omitempty"`
-	// Digest is the digest of the keys at the described revision. If that revision is compacted, Record is set instead.
-	// It identifies the newest put up to that revision whose key was still unchanged at the revision RecordKept. Digest
-	// and Record may both be nil.
+	// Digest is a checksum of the keys at the lower of the two members' revisions. If that revision is compacted, Record
+	// is set instead. Record identifies the newest put up to that revision whose key was still unchanged at the revision
+	// RecordKept. Digest and Record may both be nil.
 	Digest     *uint32          `json:"digest,omitempty"`
 	Record     *proto.RecordSum `json:"record,omitempty"`
 	RecordKept proto.Revision   `json:"recordKept,omitempty"`

@@ -20,8 +20,9 @@ type learnerResponse struct {
 	Quota int64             `json:"quotaBytes,omitempty"`
 }
 
-// LearnerPolicy returns the policy of the member id, or an error if another member responds at that URL. For a peer
-// that lacks the route, such as etcd, it returns the role proto.LearnerManual.
+// LearnerPolicy returns the settings by which the learner id asks to be promoted automatically or not, or an error if
+// another member responds at that URL. For a peer that lacks the route, such as etcd, it returns the role
+// proto.LearnerManual.
 func (c *Client) LearnerPolicy(ctx context.Context, peerURL string, cluster proto.ClusterID, id proto.MemberID) (
 	proto.LearnerPolicy, error) {
 	var r learnerResponse

@@ -32,8 +32,8 @@ const (
 // long enough for a second round in which the leader confirms its leadership.
 const stragglerWaitMin = 250 * time.Millisecond
 
-// RenewMany is Renew for several leases in one request. A time to live may be RenewalFailed or RenewalSlow. The
-// error is errors.ErrUnsupported if the leader lacks the route, as etcd does.
+// RenewMany is Renew for several leases in one request. A time to live may be RenewalFailed or RenewalSlow. The error
+// wraps errors.ErrUnsupported for any HTTP status other than 200, as from a leader that lacks the route, such as etcd.
 func (c *Client) RenewMany(ctx context.Context, peerURL string, ids []proto.LeaseID) (ttls []int64, err error) {
 	_, err = c.do(ctx, peerURL, call{method: http.MethodPost, path: pathRenewMany, body: encodeIntegers(ids),
 		decode: func(body []byte) (err error) {

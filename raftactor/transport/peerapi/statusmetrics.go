@@ -14,8 +14,8 @@ import (
 // metricsBytesMax bounds the size of a member's metrics page. etcd's page has about 200 KiB.
 const metricsBytesMax = 2 << 20
 
-// StatusFromMetrics reads a member's status from the metrics at its client URL. The term, the learner role and the
-// versions stay empty. It fails if the metrics belong to another member.
+// StatusFromMetrics reads a member's status from the metrics at its client URL. It sets only the ID, Leads, Follows,
+// Links, the two indexes, the database sizes and the quota. It fails if the metrics belong to another member.
 func (c *Client) StatusFromMetrics(ctx context.Context, clientURL string, id proto.MemberID) (Status, error) {
 	var s Status
 	if _, err := c.do(ctx, clientURL, call{method: http.MethodGet, path: "/metrics", limit: metricsBytesMax,

@@ -29,8 +29,9 @@ func WithTimes(next http.Handler, cluster proto.ClusterID, run string, notes fun
 	return mux
 }
 
-// Times returns a member's notes of how old its revisions are. run is the member's Comparer.Run. If another process
-// runs at that URL, Times returns no notes and no error.
+// Times returns a member's notes, each of which bounds the age of a revision. run is the random string that identifies
+// the member's current process (Comparer.Run). If another process runs at that URL, Times returns no notes and no
+// error.
 func (c *Client) Times(ctx context.Context, peerURL, run string) ([]*proto.RevisionNote, error) {
 	var r proto.RevisionTimesResponse
 	_, err := c.do(ctx, peerURL, call{method: http.MethodGet, path: pathTimes(run), limit: timesBytesMax,
