@@ -9,8 +9,9 @@ import (
 	"troupe/storeactor/internal/mvcc"
 )
 
-// ApplyBytes estimates the memory that every member needs to apply a request, in addition to the request's own size.
-// It walks the keys of the deleted ranges on the caller's goroutine. It returns the same errors as Range.
+// ApplyBytes estimates the memory that every member needs to apply a request, in addition to the request's own size. It
+// returns 0 unless the request deletes a range or has many puts with ignore_value. It walks the keys of the deleted
+// ranges on the caller's goroutine. It returns the same errors as Range.
 func (c *Client) ApplyBytes(ctx context.Context, r *pb.InternalRaftRequest) (bytes int64, err error) {
 	cost, costly := mvcc.ApplyCostOf(r)
 	if !costly {
@@ -23,8 +24,8 @@ func (c *Client) ApplyBytes(ctx context.Context, r *pb.InternalRaftRequest) (byt
 	return bytes, err
 }
 
-// LoadedBytes estimates the memory for the stored values that a write must load, to return them or to keep them. It
-// returns 0 if that is less than mvcc.LargeValueBytes. It returns the same errors as Range.
+// LoadedBytes estimates the memory for the stored values that a write must load, to return them or to store them again
+// for ignore_value. It returns 0 if that is less than mvcc.LargeValueBytes. It returns the same errors as Range.
 func (c *Client) LoadedBytes(ctx context.Context, r *pb.InternalRaftRequest) (bytes int64, err error) {
 	if !mvcc.LoadsValues(r) {
 		return 0, nil

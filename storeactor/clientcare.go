@@ -16,7 +16,8 @@ import (
 
 // SpawnCaretaker starts the caretaker, the actor for the store's automatic maintenance. The caretaker compacts by age
 // or by number of revisions, defragments, warns before the quota is reached, and disarms the NOSPACE alarm. It reads
-// the published state, and proposes its changes through the raft log, as a client does.
+// the store's State, and proposes compactions and alarm changes through the raft log, as a client does. A
+// defragmentation is local.
 func (c *Client) SpawnCaretaker(sys *actors.System, cfg CareConfig) (*Caretaker, error) {
 	return caretaker.Spawn(sys, cfg, caretaker.CaredStore{
 		State: c.State, Defragment: c.defragmentTo, DiskFree: dbfile.DiskOf(c.file).DiskFree, Raises: &c.raises,

@@ -44,8 +44,8 @@ func (c *Client) CountFrom(q *pb.RangeRequest, from []byte) (int64, error) {
 	return mvcc.CountFrom(v, q, from)
 }
 
-// showIndex makes v a view of the published state. While a snapshot install has freed the in-memory index, it waits
-// for a state that has an index again. It returns the errors of WaitApplied.
+// showIndex makes v a view of the latest State that the store has made visible to readers. While a snapshot install has
+// freed the in-memory index, it waits for a state that has an index again. It returns the errors of WaitApplied.
 func (c *Client) showIndex(ctx context.Context, v *View) error {
 	for {
 		s := c.retained()

@@ -14,8 +14,9 @@ import (
 func (c *Client) LimitMemory(bytes int64) (held int64) { return mvcc.LimitCache(c.State(), bytes) }
 
 // LimitQueue replaces Config.UnwrittenBytes, the limit on writes that wait to be committed to the database, from the
-// store's next turn on. The limit is capped at 64 MiB. If more than the new limit is already waiting, the store
-// executes nothing until a commit has made space. However low the limit is, one batch passes after each commit.
+// store's next batch of messages on. The limit is capped at 64 MiB. If more than the new limit is already waiting, the
+// store executes nothing until a commit has made space. On a full disk it may exceed the limit by
+// backend.DiskFullBytesExtra. However low the limit is, one batch passes after each commit.
 //
 // LimitQueue never blocks, so an actor may call it.
 func (c *Client) LimitQueue(bytes int64) {
@@ -26,8 +27,8 @@ func (c *Client) LimitQueue(bytes int64) {
 // Budget is the memory for the values that the store loads for the responses to writes.
 type Budget = mvcc.Budget
 
-// LimitResponses makes the store charge large responses to a budget, from its next turn on. A write whose response
-// does not fit into the budget is still applied, but its client gets ErrAnswerTooLarge.
+// LimitResponses makes the store count the memory of large responses against budget, from the next batch of messages
+// on. A write whose response does not fit into the budget is still applied, but its client gets ErrAnswerTooLarge.
 func (c *Client) LimitResponses(budget Budget) { c.out.budget.Store(&budget) }
 
 // Meter bounds the memory of a read. If the context passed to Range or Txn implements Meter, the read calls it after
@@ -45,9 +46,10 @@ type chargedDeletion struct {
 	bytes    int64
 }
 
-// chargeDeletions charges the memory of this turn's deletions to the Budget, and returns the memory of earlier
-// deletions that have been committed to the database. It must run before the turn's events and responses are sent, so
-// that no watch and no further deletion is promised the same memory.
+// chargeDeletions counts bytes, the memory of the deletions that were just applied, against the Budget for responses,
+// if it is at least chargedBytesMin. It gives back the memory of earlier deletions that have been committed to the
+// database. It must run before these deletions' events and responses are sent, so that no watch and no further deletion
+// is promised the same memory.
 func (s *store) chargeDeletions(state *State, bytes int64) {
 	for len(s.charged) > 0 && state.Stored(s.charged[0].revision) {
 		s.charged[0].account.Return(s.charged[0].bytes)
