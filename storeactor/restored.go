@@ -8,8 +8,9 @@ import (
 	"troupe/storeactor/internal/mvcc"
 )
 
-// Restored is everything that a start reads from the database, together with the read handle through which it was
-// read. Restore creates it. Spawn takes ownership of it, including the handle's only reference.
+// Restored is everything that a starting member reads from its database, together with View, the reference-counted read
+// transaction through which it was read. Restore creates it. Spawn takes ownership of it, including the only reference
+// to View.
 type Restored struct {
 	// Index and Term are the consistent index and its term; both 0 in a fresh file.
 	Index proto.Index
