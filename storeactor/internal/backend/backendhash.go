@@ -14,9 +14,10 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// hasher computes hashes of the database, one job at a time. A hash request waits until the writes that were sent
-// before it are committed, and then uses the read handle of that commit. That handle cannot contain deletions of a
-// later compaction, because those start only after the commit that stores the compaction's scheduled revision.
+// hasher computes hashes of the database, one job at a time. A request for a hash of the current data waits until the
+// writes that were sent before it are committed, and then uses a read transaction on that commit. That transaction
+// cannot contain deletions of a later compaction, because those start only after the commit that stores the
+// compaction's scheduled revision.
 type hasher struct {
 	part
 	waiting []waitingHash   // requests that wait for a commit
@@ -40,8 +41,9 @@ func (h *hasher) busy() bool { return h.running != nil }
 // reads reports whether the running hash job uses the given read handle.
 func (h *hasher) reads(view dbfile.FileView) bool { return view == h.running }
 
-// admit handles a hash request. It responds at once if the result is stored or the request is invalid. Otherwise it
-// queues the request until all writes that were sent before it are committed.
+// admit handles a hash request. It responds at once if the result is stored, if the requested hash is not available, or
+// if too many requests are waiting. For the hash of the last compaction, it queues a job at once. Any other request
+// waits until all writes that were sent before it are committed.
 func (h *hasher) admit(m *HashRequest) {
 	revision := m.Revision
 	if m.LastCompaction || revision > 0 && revision <= m.State.Compacted {
@@ -80,7 +82,8 @@ func (h *hasher) compactionBegins() { h.unhashed = nil }
 
 // compactionEnded decides when the hash of a compaction that has just ended is computed:
 //   - at once, if the database is small;
-//   - in a job that starts now, if a request is likely or c takes much memory;
+//   - in a job that starts now, if a request is likely or c takes much memory, provided that no other hash job is
+//     queued;
 //   - otherwise when a request arrives, for which c is kept.
 //
 // c is nil for a compaction that has no hash, such as one that was resumed after a restart.
@@ -151,9 +154,9 @@ func (h *hasher) queue(
 	})
 }
 
-// advance gives a read handle to every waiting request whose writes have been committed. That must happen at once,
-// before a later compaction can delete records that the hash covers. If no hash job is running, advance also starts
-// the next job.
+// advance gives the read transaction of the last commit to every waiting request whose writes have been committed. That
+// must happen before a later compaction can delete records that the hash covers. If that transaction has been revoked,
+// the requests wait for its replacement. If no hash job is running, advance also starts the next job.
 func (h *hasher) advance() {
 	for len(h.waiting) > 0 && h.b.filed.index >= h.waiting[0].after && !h.b.viewEnded() {
 		h.queueRequested(h.waiting[0].request)

@@ -14,8 +14,9 @@ import (
 // errSuperseded ends the defragmentation of a database that is about to be replaced. No caller sees it.
 var errSuperseded = errors.New("storeactor: the database is being replaced by a snapshot")
 
-// install carries out a pending install. A running defragmentation has to end first, or it would rename a copy of the
-// old database over the new one. Hashes and backups that already have a read handle finish on the old database.
+// install replaces the database with the received snapshot in b.installing, if there is one. A running defragmentation
+// has to end first, or it would rename a copy of the old database over the new one. In that case install only cancels
+// the defragmentation. Hashes and backups that already have a read transaction finish on the old database.
 func (b *backend) install() {
 	m := b.installing
 	if m == nil || b.stopping {

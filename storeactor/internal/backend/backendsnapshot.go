@@ -48,7 +48,8 @@ func (m *SnapshotFile) Abort(err error) {
 var errSnapshotAbandoned = errors.New("storeactor: nobody waits for the snapshot")
 
 // snapshotter serves snapshot requests. It opens each snapshot once the writes that were sent before the request are
-// committed. It copies at most one snapshot at a time to a temporary file.
+// committed (see extend for the exception on a full disk). It copies at most one snapshot at a time to a temporary
+// file.
 type snapshotter struct {
 	part
 	waiting   []waitingSnapshot // requests that wait for a commit

@@ -8,9 +8,9 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// errLittleSpace ends a copying round of a defragmentation early, because the disk might not hold both the copy and
-// further checkpoints. The next round is then the last, during which checkpoints wait, as all writes do during etcd's
-// defragmentation. No caller sees this error.
+// errLittleSpace ends a round of a defragmentation early, because the disk might not hold both the copy and further
+// commits to the database. (Each round copies the records that the copy still lacks.) The next round is then the last,
+// during which commits wait, as all writes do during etcd's defragmentation. No caller sees this error.
 var errLittleSpace = errors.New("storeactor: little space is left beside the copy")
 
 // checkCopyFits returns an error if the records alone would exceed the free disk space, so that a defragmentation

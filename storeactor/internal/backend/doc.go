@@ -3,6 +3,7 @@
 // defragments, and makes and installs snapshots.
 //
 // The store sends to the backend through a Client, and gets the backend's reports as StoreMessage values. protocol.go
-// has the messages of both directions. The decisions are made by three types that do no I/O: checkpointer, deletion
-// and copier. backend.go has the actor's message handling, and jobs.go the work that runs in the background.
+// has the messages of both directions. The decisions are made by three types: checkpointer for commits, deletion for
+// compactions, and copier for defragmentations. backend.go has the actor's message handling, and jobs.go starts the
+// work that runs in the background.
 package backend

@@ -16,8 +16,8 @@ import (
 // A compaction may delete nothing until the database holds every entry up to the compaction's own entry. That is
 // because a start replays the entries that the database lacks, and those entries must find the keys that they saw the
 // first time. But on a full disk, these very entries do not fit. So their commit leaves out the values that the
-// compaction is going to delete, and may use the reserved disk space for the rest. Client writes stay rejected until
-// the compaction ends, because they would take that space.
+// compaction is going to delete, and may use the disk space that the member has reserved for this case. Client writes
+// would take that space, so they stay rejected until the compaction ends or the disk has dbfile.RegainedBytes free.
 func (f *diskFull) unblockCompaction() {
 	if f.stuck == nil || f.b.defrag.holdsCommits() {
 		return
@@ -33,9 +33,10 @@ func (f *diskFull) unblockCompaction() {
 	}
 }
 
-// takeCompaction extends the checkpoint that waits for disk space up to the last compaction entry, and drops the
-// values from it that this compaction makes obsolete. It first asks the WAL to confirm that entry. It reports whether
-// it has changed the checkpoint.
+// takeCompaction changes the checkpoint (a commit of applied writes) that waits for disk space, and reports whether it
+// has done so. It extends the checkpoint up to the last compaction entry, and drops the values that this compaction
+// makes obsolete. If the WAL has not confirmed yet that the entry is durable, takeCompaction only requests that
+// confirmation.
 func (f *diskFull) takeCompaction() bool {
 	plan, at := f.stuck.plan, f.b.core.compactionAt
 	if plan == nil || at <= max(f.b.filed.index, plan.compactionAt) {
@@ -59,9 +60,9 @@ func (f *diskFull) takeCompaction() bool {
 	return true
 }
 
-// mayDelete reports whether the next batch of d's deletions may be committed now. The batch may overtake a checkpoint
-// that waits for disk space, because it may free the pages that the checkpoint needs. That is allowed only if the
-// database already records the compaction as scheduled.
+// mayDelete reports whether the next batch of deletions of the compaction d may be committed now. The batch may
+// overtake a checkpoint (a commit of applied writes) that waits for disk space, because it may free the pages that the
+// checkpoint needs. That is allowed only if the database already records the compaction as scheduled.
 func (f *diskFull) mayDelete(d *deletion) bool {
 	switch {
 	case f.b.defrag.holdsCommits() || f.b.viewEnded():
@@ -120,9 +121,9 @@ func scheduledIn(batch []proto.BucketWrite) (revision proto.Revision, found bool
 	return revision, found
 }
 
-// dropCompactedValues empties the values in the plan that the plan's last compaction will remove. It considers only
-// values whose key changes again within the plan. Nobody can read those values once the plan is committed. The
-// records themselves stay, because a start counts a key's versions from them.
+// dropCompactedValues empties those values in the plan (the writes for one commit) that the last compaction among these
+// writes will remove. It considers only values whose key changes again within the plan. Nobody can read those values
+// once the plan is committed. The records themselves stay, because a starting member counts a key's versions from them.
 func (p *checkpointPlan) dropCompactedValues() (compacted proto.Revision, dropped bool) {
 	for _, w := range p.writes {
 		if revision, found := scheduledIn(w.Batch); found {

@@ -2,13 +2,15 @@ package backend
 
 import "troupe/actors"
 
-// mailboxPolicy returns the policy of the backend's mailbox. The Normal lane is bounded by credit, the number of
-// bytes that the store may have sent without their being committed. In practice, that credit is what limits the lane.
+// mailboxPolicy returns the policy of the backend's mailbox. The Normal lane, the queue for writes and requests, is
+// bounded by credit, the number of bytes that the store may have sent without their being committed. In practice, that
+// credit is what limits the lane.
 //
-// The store may legitimately exceed its credit in two cases. The batch that uses up the credit can be of any size,
-// because a deletion counts for all its keys. And on a full disk, the store executes DiskFullBytesExtra more. Neither
-// such writes nor the requests after them may be rejected. So the lane counts only the bytes that the credit covered
-// (see Excess). The lane then fills only if the store ignores its credit, which is a broken invariant.
+// The store may legitimately exceed its credit in three cases. The batch that uses up the credit can be of any size,
+// because a deletion counts for all its keys. Small writes may follow a large deletion that is still being committed
+// (see mvcc.Machine.HasCredit). And on a full disk, the store executes DiskFullBytesExtra more. Neither such writes nor
+// the requests after them may be rejected. So the lane counts only the bytes that the credit covered (see Excess). A
+// write that does not fit into the lane is therefore a broken invariant, and not overload.
 func mailboxPolicy(credit int64) actors.Policy[backendMessage] {
 	control := actors.Bound{Messages: backendControlMax, Bytes: backendTurnBytesMax}
 	return actors.Lanes(
@@ -18,9 +20,10 @@ func mailboxPolicy(credit int64) actors.Policy[backendMessage] {
 			actors.Bound{Messages: backendTurnMessagesMax, Bytes: backendTurnBytesMax}))
 }
 
-// Excess returns how many of a write's bytes exceed the store's credit. outstanding is the total of uncommitted
-// bytes, including this write. The credit's last byte counts as excess, because a mailbox lane that reaches its bound
-// exactly is reported as rejecting its senders.
+// Excess returns how many of a write's bytes exceed credit, the number of bytes that the store may have sent to the
+// backend without their being committed. outstanding is the total of uncommitted bytes, including this write. The
+// credit's last byte counts as excess, because a queue of the mailbox that reaches its bound exactly is reported as
+// rejecting its senders.
 func Excess(bytes int, outstanding, credit int64) int {
 	return int(min(max(outstanding-(credit-1), 0), int64(bytes)))
 }

@@ -15,8 +15,8 @@ const (
 	scrubInterval = 24 * time.Hour
 	// scrubRetry is the time until the next scrub, after a scrub that has neither passed nor halted the backend.
 	scrubRetry = time.Hour
-	// scrubRest is the length of a scrub's pauses, as a multiple of the time that it has read. A scrub pauses even on an
-	// idle member, because nobody waits for it.
+	// scrubRest sets the pauses of a scrub, the daily check of the whole database. A pause is scrubRest times as long as
+	// the reading before it, up to scrubPauseMax. A scrub pauses even on an idle member, because nobody waits for it.
 	scrubRest = 4
 	// scrubPauseMax bounds a pause, so that a scrub on a slow disk is not reported as a stuck job.
 	scrubPauseMax = 10 * time.Second

@@ -19,9 +19,9 @@ func (s *snapshotter) extendWaiting() {
 }
 
 // extend serves a snapshot request whose preceding writes cannot be committed because the disk is full. A job adds
-// those writes to the snapshot's image in memory. The WAL need not confirm the writes first, because they are
-// committed raft entries, and this member never starts from the result. Only a request with Download set is served,
-// and any other fails with ErrDiskFull.
+// those writes to the snapshot in memory. The WAL need not confirm first that the writes are durable, because they are
+// committed raft entries, and this member never starts from the result. Only a client's download (Download is set) is
+// served, and any other request fails with ErrDiskFull.
 func (s *snapshotter) extend(w waitingSnapshot) {
 	view, err := s.cfg.File.View()
 	if err != nil { // a shutdown that timed out has closed the database

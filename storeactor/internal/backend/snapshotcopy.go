@@ -10,7 +10,7 @@ import (
 )
 
 // snapshotJob tracks a snapshot that holds a read transaction, and copies the snapshot to a temporary file if that is
-// worth the cost.
+// worth the cost. A snapshot that is not streamed (see SnapshotFile.Streamed) is always copied.
 //
 // While the transaction is open, bbolt reuses no page that a commit frees, so the database grows, as etcd's does. A
 // copy ends the transaction, but needs as much disk space as the database at once. Under a light write load, the copy
@@ -50,14 +50,16 @@ func (j *snapshotJob) due(now time.Time, belowQuota int64) bool {
 	if j.pinned < snapshotPinnedMin || read > (now.Sub(j.opened)-snapshotGrace).Seconds()*snapshotRateMin {
 		return false
 	}
-	// A copy is cheaper if the transaction has already cost as much space as a copy would, and if at the same rates the
-	// unread part will cost that much again.
+	// The snapshot's read transaction has made the database grow by j.pinned bytes. Copying the snapshot is cheaper if
+	// that growth is already as large as a copy, and if at the same rates the database would grow by the size of a copy
+	// again while the rest of the snapshot is read.
 	cheaper := j.pinned >= j.snapshot.size && float64(j.pinned)*(size-read) >= size*read
 	return cheaper || j.pinned >= belowQuota
 }
 
-// fits reports whether the disk still has enough space for writes after the copy has grown by the given bytes. It is
-// always true for a snapshot that is not streamed, because such a snapshot cannot be served without its copy.
+// fits reports whether the disk still has enough space for writes after the snapshot's temporary copy has grown by the
+// given bytes. It is always true if request.Streamed is false, because such a snapshot is delivered only after it has
+// been copied.
 func (j *snapshotJob) fits(file dbfile.File, bytes int64) bool {
 	return !j.request.Streamed || dbfile.DiskOf(file).DiskFree()-bytes >= dbfile.HeadroomBytes
 }
@@ -95,8 +97,8 @@ func (j *snapshotJob) write(file dbfile.File, to dbfile.Scratch, pace func() err
 	return errSnapshotAbandoned
 }
 
-// finish delivers the copied snapshot, or the error, to a caller that waits for the copy. A streamed snapshot has
-// already been delivered, so an error makes its reads fail instead.
+// finish delivers the copied snapshot, or the error, to a caller that waits for the copy. With request.Streamed, the
+// snapshot was delivered before any copy, so an error makes its reads fail instead.
 func (j *snapshotJob) finish(err error) {
 	switch {
 	case err != nil && j.request.Streamed:
