@@ -11,12 +11,13 @@ func (v *view) Checked(image io.ReaderAt, size int64) io.ReaderAt {
 	return &checkedCopy{of: v.of, image: image, size: size, manifest: v.manifest}
 }
 
-// checkedCopy reads a database image, and checks each leaf page of the key bucket right after the caller has read it,
-// while the page is still cached. A check before the copy would miss corruption that happens during the copy. A check
-// after the copy would read a large database twice, and keep the receiver waiting until it times out.
+// checkedCopy reads an image (the bytes of the database file at one commit), and checks each leaf page of the key
+// bucket right after the caller has read it, while the page is still cached. A check before the copy would miss
+// corruption that happens during the copy. A check after the copy would read a large database twice, and keep the
+// receiver waiting until it times out.
 //
-// checkedCopy also returns zeros for free pages, which still contain values that were deleted and compacted. Only the
-// checked walk decides which pages are free, and that is safe in two doubtful cases:
+// checkedCopy also returns zeros for free pages, which still contain values that were deleted and compacted. A page
+// counts as free if the check has not reached it from the root. That is safe in two doubtful cases:
 //   - A page to which no branch points may be an overflow page of a leaf. But an overflow page always follows its
 //     leaf, and every leaf before the end of a read has been checked by then.
 //   - Corruption can hide a live page from the walk. But then the checksums differ, and the copy fails before its

@@ -46,9 +46,10 @@ func (v *view) checkBucket(bucket int) error {
 	return v.scan(bucket, nil, nil, func(_, _ []byte) bool { return true })
 }
 
-// scanCheck verifies a scan against the checksums in the manifest. In the key bucket, it checks each record before
-// the caller sees it, and checks that no record is skipped. Any other bucket is checked at the end of the scan, and
-// only if the scan covered the whole bucket.
+// scanCheck verifies a scan against the checksums in the view's manifest, the in-memory description of what the commit
+// must contain. In the key bucket, it checks each record before the caller sees it, and checks that no record is
+// skipped. Any other bucket is checked at the end of the scan, and only if the scan covered the whole bucket. The same
+// goes for the key bucket if manifest.records is nil.
 type scanCheck struct {
 	bucket int
 

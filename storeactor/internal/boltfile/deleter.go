@@ -39,8 +39,9 @@ func (d *deleter) tryDelete(key []byte) (deleted bool, _ error) {
 	return true, d.theirs.Delete()
 }
 
-// moveTo moves both cursors to key, and reports whether both have found it. It ignores corruption that it meets: the
-// transaction may not need the next page at all, and the normal deletion that follows checks the key's own path.
+// moveTo moves this package's cursor and bbolt's cursor to key, and reports whether both have found it. It ignores
+// corruption that it meets: the transaction may not need the next page at all, and the caller then falls back on a
+// normal deletion, which checks the key's own path.
 func (d *deleter) moveTo(key []byte) bool {
 	if d.inStep {
 		if next, _ := d.ours.next(); bytes.Equal(next, key) {

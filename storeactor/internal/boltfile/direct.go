@@ -9,7 +9,8 @@ import (
 )
 
 // directAlignment is the alignment of the offsets, lengths and buffers of reads that bypass the page cache. It suits
-// common disks. On other disks those reads fail, and a scrub reads through the cache instead.
+// common disks. On other disks those reads fail, and the scrub (the periodic check of the whole database) reads through
+// the cache instead.
 const directAlignment = 4096
 
 // openDirect opens the view's file for reads that bypass the page cache.

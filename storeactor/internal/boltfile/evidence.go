@@ -12,9 +12,10 @@ import (
 )
 
 // The seal, the digest of the checksums that each commit stores, is not enough to remember corruption. A commit by
-// another program invalidates the seal, and troupe 0.5 then computes a new seal over whatever records it finds. So
-// each report of corruption (proto.Finding) carries evidence. The File's owner stores the evidence outside the
-// database, and passes it to the next Open.
+// another program invalidates the seal, and troupe 0.5 then computes a new seal over whatever records it finds. So a
+// report of corruption (proto.Finding) carries evidence, which identifies the corrupt records or has the digest that
+// the database should have had. The File's owner stores the evidence outside the database, and passes it to the next
+// Open.
 
 // evidenceRecordsMax keeps the evidence within proto.EvidenceBytesMax.
 const evidenceRecordsMax = 64
@@ -37,9 +38,10 @@ type unlocated struct {
 	Index uint64 `json:"index"`
 }
 
-// excludedBy reports whether the database that w has walked is free of the corruption. That is so if the database
-// holds exactly the records that it should have held, or if it is an earlier copy with valid checksums. A lower
-// applied index proves an earlier copy, because programs that run on the corrupt database never lower its index.
+// excludedBy reports whether the database that w has checked is free of the corruption that u describes. That is so if
+// the database holds exactly the records that it should have held, or if it is an earlier copy with valid checksums. A
+// lower applied index proves an earlier copy, because programs that run on the corrupt database never lower its index.
+// If the corrupt database's index is unknown (u.Index is 0), valid checksums are enough.
 func (u *unlocated) excludedBy(w *walk) bool {
 	sums := w.sums()
 	return slices.Contains(u.Sound, sums.digest()) || w.verified() && (w.index < u.Index || u.Index == 0)

@@ -12,8 +12,8 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// ImageWith implements dbfile.Extendable. It returns an image of the view with writes added, without writing to the
-// disk.
+// ImageWith implements dbfile.Extendable. It returns the bytes of a database file that has the view's commit with
+// writes added, without writing to the disk.
 //
 // bbolt commits the writes to a sparse file in memory. That file has only the pages that the commit reads, and its
 // freelist is empty, so all new pages are added after the old end of the file. The result consists of the new meta

@@ -52,9 +52,10 @@ type memoryFault interface {
 	Addr() uintptr
 }
 
-// catchFaults runs access, which touches the mapped pages, and turns bbolt's reactions to a corrupt page into an
-// error. bbolt panics on a wrong page header, and causes a memory fault when it follows a wrong offset out of the
-// file. explain returns the error for a fault at an address. Any other panic is a bug in troupe, and is raised again.
+// catchFaults runs access, which touches the mapped pages, and turns bbolt's reactions to a corrupt page into an error.
+// bbolt panics on a wrong page header, and causes a memory fault when it follows a wrong offset out of the file.
+// explain returns the error for a fault at an address. Every panic that began in bbolt counts as corruption. Any other
+// panic is a bug in troupe, and is raised again.
 func catchFaults(access func() error, explain func(address uintptr) error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {

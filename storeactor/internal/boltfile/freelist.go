@@ -64,9 +64,10 @@ func (w *walk) worthStoringFreelist() bool {
 	return w.meta.freelist == boltNoFreelist && int64(w.meta.pages)*w.meta.pageSize >= freelistFileBytesMin
 }
 
-// storeFreelist commits a freelist with the pages that the walk did not reach. Without a stored freelist, bbolt walks
-// the whole file again when it opens the file: in key order, without read-ahead, and with a map entry for every page.
-// bbolt's next commit drops the list, as it does with a list that an offline tool has left.
+// storeFreelist commits a freelist with the pages that w, the finished check of the file, did not reach from the root.
+// Without a stored freelist, bbolt walks the whole file again when it opens the file: in key order, without read-ahead,
+// and with a map entry for every page. bbolt's next commit drops the list, as it does with a list that an offline tool
+// has left.
 //
 // The commit works like bbolt's own, so a crash leaves either the old transaction or the new one. The list is written
 // to unused pages, and the other meta page is written only after those are synced. On a full disk, storeFreelist
@@ -117,9 +118,9 @@ func (w *walk) openForWriting(path string, options Options) (*os.File, error) {
 	return f, nil
 }
 
-// checkNotReplaced returns an error unless path still refers to the file that was walked and is locked. A running
-// member releases its lock on the old file when it renames a new database over it. The freelist from this walk would
-// destroy that new database.
+// checkNotReplaced returns an error unless path still refers to the file that w has checked, and whose lock this
+// process holds. A running member releases its lock on the old file when it renames a new database over it. The
+// freelist from this walk would destroy that new database.
 func (w *walk) checkNotReplaced(path string) error {
 	walked, walkedErr := w.file.Stat()
 	named, namedErr := os.Stat(path)

@@ -7,8 +7,9 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// sealedTransactionMin is the lowest transaction number of a commit that stores a seal. A seal includes the number of
-// the transaction that wrote it, which shows whether troupe made the last commit.
+// sealedTransactionMin is the lowest transaction number of a commit that stores a seal (the digest of all checksums),
+// unless a full disk has kept raiseTransaction from raising the number. A seal includes the number of the transaction
+// that wrote it, which shows whether troupe made the last commit.
 //
 // `bbolt compact` copies the seal, but numbers the copy's transactions from 2 again. If those numbers could reach the
 // seal's number, another program's commit would look like troupe's, and its changes would look like corruption.
@@ -29,9 +30,9 @@ func (f *File) raiseTransaction() error {
 	return err
 }
 
-// commitHeader makes a commit that changes no record, by writing only a meta page. Writing a new seal would need disk
-// space, so the meta page records instead that the old seal is still valid. bbolt must have no open write
-// transaction.
+// commitHeader makes a commit that changes no record, by writing only a meta page. Writing a new seal (the digest of
+// all checksums, with the transaction number) would need disk space. So if the old seal matches the records, the meta
+// page records instead that this seal is still valid. bbolt must have no open write transaction.
 func (f *File) commitHeader(next *manifest) error {
 	g := f.generation
 	last := f.lastManifest()

@@ -27,9 +27,9 @@ func (f *File) Install(path string, check func(dbfile.File) error) error {
 	return nil
 }
 
-// noteBadSnapshot is like noteDamage, for a received snapshot that was intact when it arrived and has now failed a
-// check. It removes the evidence from the finding, because the next Open would apply that evidence to the member's
-// database and not to the snapshot.
+// noteBadSnapshot marks the database as failed, as noteDamage does, because of a received snapshot that was intact when
+// it arrived and has now failed a check. It clears the Evidence of the error's proto.Finding, by which Open recognizes
+// earlier corruption, because the next Open would apply that evidence to the member's database and not to the snapshot.
 func (f *File) noteBadSnapshot(path string, err error) error {
 	err = dbfile.WithFinding(path, err)
 	if finding, found := proto.FindingOf(err); found {

@@ -17,8 +17,9 @@ type record struct {
 	crc    checksum.CRC
 }
 
-// fingerprint identifies a record and its content. The high half is a checksum of the bucket name and the key, and
-// the low half is the record's CRC. Fingerprints are stored on disk as evidence.
+// fingerprint identifies a record and its content. The high half is a checksum of the bucket name and the key, and the
+// low half is the record's CRC. Fingerprints of corrupt records are stored on disk, so that a later Open recognizes
+// those records (see evidence).
 type fingerprint uint64
 
 func (r record) fingerprint() fingerprint {
@@ -32,9 +33,10 @@ func (r record) place() string {
 	return fmt.Sprintf("bucket %s, key %.40q", dbfile.Buckets[r.bucket], r.key)
 }
 
-// explains reports whether corruption of this record alone can have added excess to its bucket's sum. If so, the
-// record's contribution minus excess is what the intact record contributed. That number must be 0 or the Term of some
-// CRC, which only one in 2^32 numbers is.
+// explains reports whether corruption of this record alone can have made its bucket's checksum too high by excess. That
+// checksum is a sum, to which each record contributes CRC.Term. If this record is the cause, its contribution minus
+// excess is what the intact record contributed. That number must be 0 or the Term of some CRC, and only one in 2^32
+// numbers is such a Term.
 func (r record) explains(excess checksum.Sum) bool {
 	before := r.crc.Term() - excess
 	return before == 0 || before.IsTerm()
@@ -70,9 +72,9 @@ func (s *suspects) add(r record, excess checksum.Sum) {
 	s.excess += excess
 }
 
-// locator finds the corrupt records that explain why the sums of buckets differ from the expected sums. With a table
-// of the records' CRCs, it finds every changed record of the key bucket. Without a table, it can derive a record from
-// the difference only if no other record in that bucket has changed.
+// locator finds the corrupt records that explain why the sum of the record checksums in a bucket differs from the
+// expected sum. With a table of the records' CRCs, it finds every changed record of the key bucket. Without a table, it
+// can derive a record from the difference only if no other record in that bucket has changed.
 type locator struct {
 	excess   bucketSums
 	table    *checksum.Table // may be nil
@@ -165,8 +167,8 @@ func wrongSum(bucket string) error {
 	return fmt.Errorf("%w: the records of bucket %s do not match their checksum", dbfile.ErrDamaged, bucket)
 }
 
-// wrongRecord returns the error for a record at position p that differs from the record that was written. key and
-// value are what was found in its place, or nil.
+// wrongRecord returns the error for the record of the key bucket at the revision p, which is missing or differs from
+// the record that was written. key and value are what was found in its place, or nil.
 func wrongRecord(p checksum.Position, key, value []byte) error {
 	err := fmt.Errorf("%w: the record of revision %d is missing or does not match its checksum", dbfile.ErrDamaged,
 		p.Revision())

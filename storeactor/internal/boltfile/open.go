@@ -19,8 +19,8 @@ type Loader interface {
 }
 
 // Open opens and locks the database at path, creating it if necessary. It returns dbfile.ErrLocked if another process
-// holds the lock. It returns dbfile.ErrDamaged for an invalid file and dbfile.ErrUnreadable if a read fails, and in
-// both cases writes nothing.
+// holds the lock. It returns dbfile.ErrDamaged for an invalid file, and dbfile.ErrUnreadable if a read fails. Open
+// checks an existing file before it writes to it, so a file that fails the check stays unchanged.
 func Open(path string, options Options) (*File, error) {
 	f, err := openChecked(path, options, options.Evidence)
 	return f, dbfile.WithFinding(path, err)
@@ -64,9 +64,10 @@ func openChecked(path string, options Options, evidence string) (*File, error) {
 	return f, nil
 }
 
-// prepare reads the whole file once before bbolt opens it for writing. It detects the corruption that would crash
-// bbolt during that open, passes the records to the loader, and stores the freelist. It returns the manifest of the
-// file's last transaction.
+// prepare reads all used pages of the file once before bbolt opens it for writing. It detects the corruption that would
+// crash bbolt during that open, and passes the records to the loader. If the loader accepts a large file that has no
+// freelist, prepare stores one. It returns the manifest (the checksums that later reads must match) of the file's last
+// transaction.
 //
 // prepare opens the file in bbolt's read-only mode, in which bbolt reads only the meta pages. The lock of that open
 // keeps other processes from committing meanwhile.

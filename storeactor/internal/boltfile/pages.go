@@ -49,9 +49,9 @@ type parent struct {
 	bucket int // the bucket's index in dbfile.Buckets, or -1; see bucketNumber
 }
 
-// pageRef refers to a page that the walk has marked as used (see claim), but has not checked yet. A walk holds a
-// pageRef for every leaf of the file at once, so the struct must be small. It therefore stores the page's key range as
-// offsets into parent.keys. Every key k of the page must satisfy
+// pageRef refers to a page that a walk, the level-by-level check of the file, has reached but has not checked yet. A
+// walk holds a pageRef for every leaf of the file at once, so the struct must be small. It therefore stores the page's
+// key range as offsets into parent.keys. Every key k of the page must satisfy
 // parent.keys[low:high] <= k < parent.keys[high:high+highSize].
 type pageRef struct {
 	id        uint64

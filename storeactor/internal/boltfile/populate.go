@@ -17,8 +17,9 @@ func (o Options) populates(size int64) bool {
 }
 
 // populateChecked maps the pages of a database that has just been checked, while they are still in the page cache. It
-// does nothing if more than a quarter of the pages are free, because the check skipped those, and the start must not
-// wait to read them. Errors are ignored: reads work without the mapping, and report a failing disk themselves.
+// does nothing unless Options.populates allows it. It also does nothing if more than a quarter of the pages are free,
+// because the check skipped those, and the start must not wait to read them. Errors are ignored: reads work without the
+// mapping, and report a failing disk themselves.
 func (f *File) populateChecked() {
 	sizes := f.Sizes()
 	if !f.options.populates(sizes.Total) || sizes.InUse < sizes.Total/4*3 {
@@ -43,8 +44,9 @@ func (g *generation) mappingToPopulate(options Options) uintptr {
 	return g.mapping.Load()
 }
 
-// keepCached maps the pages from first up to end, which the check has just read. Checking a large file takes so long
-// that the kernel might otherwise evict them before the file is opened, and the start would read them twice.
+// keepCached maps the pages from first up to end, which the check has just read, into memory. It does nothing unless
+// the database is to be mapped in advance (w.mapping is set). Checking a large file takes so long that the kernel might
+// otherwise evict the pages before the file is opened, and the start would read them twice.
 func (w *walk) keepCached(first, end uint64) {
 	if w.mapping == 0 {
 		return

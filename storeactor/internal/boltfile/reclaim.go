@@ -88,8 +88,9 @@ func (r *reclaimer) releaseLater(f *os.File, closeFile func() error) {
 }
 
 // release calls closeFile, which must close and unmap f. If that would free a lot of disk space at once, a second
-// descriptor keeps the file alive until a task has shrunk it. A file that still has a link, or that anybody else has
-// open, is not shrunk.
+// descriptor keeps the file alive until a background task has truncated it in steps. A file that still has a link, or
+// that anybody else has open, is not truncated. The space is freed at once if the disk is low on space, or if the task
+// cannot be queued.
 func (r *reclaimer) release(f *os.File, closeFile func() error) error {
 	info, err := f.Stat()
 	if err != nil || info.Size() <= reclaimStepBytes || lowOnSpace(f, info.Size()) {
@@ -133,8 +134,9 @@ func (r *reclaimer) start(f *os.File, size int64) bool {
 	return queued
 }
 
-// shrink truncates a file in steps, and pauses so that it uses the disk about a quarter of the time. Each step is
-// synced, because the file system's journal would otherwise merge the steps into one commit.
+// shrink truncates a file in steps, and pauses so that it uses the disk about a quarter of the time, but pauses for at
+// most 100 ms. Each step is synced, because the file system's journal would otherwise merge the steps into one commit.
+// shrink ends early if ctx ends, the reclaimer stops, a step fails, or the disk is low on space.
 func (r *reclaimer) shrink(ctx context.Context, f *os.File, size int64) {
 	for size > 0 && ctx.Err() == nil && !r.isStopped() && !lowOnSpace(f, size) {
 		size = max(0, size-reclaimStepBytes)

@@ -11,8 +11,8 @@ import (
 // newFilePages is how many pages bbolt writes, under one sync, when it creates a database.
 const newFilePages = 4
 
-// rewriteLastCommit makes sure that the commit which the walk has checked is on the disk, and not only in the page
-// cache. It writes that commit's meta page again, unchanged, and syncs it.
+// rewriteLastCommit makes sure that the file's newest commit, which w has checked, is on the disk, and not only in the
+// page cache. It writes that commit's meta page again, unchanged, and syncs it.
 //
 // Without this step, a failed sync could corrupt the database later. Suppose that the sync of the meta page of commit 8
 // has failed, and the member has exited. Linux keeps that page readable, but has marked it clean, so no later sync

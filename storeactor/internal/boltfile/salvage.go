@@ -150,10 +150,10 @@ func (f *DamagedFile) ReadBucket(c *Commit, name proto.Bucket, accept func(key, 
 	return f.walkTree(c.tops[bucketNumber(name)], accept)
 }
 
-// Compare compares the checksums that the commit has stored with read, which has the sum of the records that the caller
-// has read from each bucket. If all sums match, verified is true. Otherwise differing lists the buckets that do not
-// match. differing is empty if the stored checksums do not apply, because another program has written to the database
-// since they were stored.
+// Compare compares the checksums that the commit has stored with read, which has for each bucket the sum of the
+// checksums of the records that the caller has read. If all sums match, verified is true. Otherwise differing lists the
+// buckets that do not match. differing is empty if the stored checksums do not apply, because another program has
+// written to the database since they were stored.
 func (c *Commit) Compare(read map[proto.Bucket]checksum.Sum) (verified bool, differing []proto.Bucket) {
 	var found, stored bucketSums
 	for i, name := range dbfile.Buckets {

@@ -18,8 +18,9 @@ import (
 // scrubLeavesMax is how many leaves of the key bucket one step of a scrub reads.
 const scrubLeavesMax = 128
 
-// scrubWaits are the pauses before each retry of a range of leaves that has failed the scrub's check. The scrub reports
-// the fault only if the last retry fails too.
+// scrubWaits are the pauses of the scrub, the periodic check of the whole database, before it reads a range of leaves
+// again after a fault that may be temporary (see checkRangeWithRetries). Such a fault is reported only if the last
+// retry fails too.
 var scrubWaits = []time.Duration{time.Second, 2 * time.Second, 4 * time.Second}
 
 // Scrub implements dbfile.Checksummed. It checks the database in steps, and opens a new view (read transaction) for
@@ -94,8 +95,10 @@ func (s *scrub) noteDisk(r scrubResult) {
 	s.lostRanges++
 }
 
-// checkRangeWithRetries checks a range, and repeats the check after each of scrubWaits while the reads fail. If only
-// the direct read fails, and an earlier range has already shown that the disk is failing, it does not retry.
+// checkRangeWithRetries checks a range of leaves, and repeats the check after each of scrubWaits while the fault may be
+// temporary. That is so if the range is unreadable through the page cache. It is also so if the range is bad only when
+// the cache is bypassed, unless an earlier range has already shown that the disk is failing. Corruption that is seen
+// through the page cache is not retried.
 func (s *scrub) checkRangeWithRetries(from []byte) (scrubResult, error) {
 	r := s.checkRange(from)
 	for _, wait := range scrubWaits {

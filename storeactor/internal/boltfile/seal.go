@@ -43,8 +43,8 @@ func (s *bucketSums) digest() uint32 {
 }
 
 // seal is the stored checksum of a whole database. Its upper 32 bits are the low 32 bits of the number of the bbolt
-// transaction that wrote the seal. Its lower 32 bits are the digest of the sums of all buckets. Zero means that the
-// database has no seal.
+// transaction that wrote the seal. Its lower 32 bits are a digest of the checksums of all buckets (bucketSums). Zero
+// means that the database has no seal.
 type seal uint64
 
 func (s seal) writtenIn(transaction uint64) bool {
@@ -55,7 +55,7 @@ func (s seal) transaction() uint64          { return uint64(s >> 32) }
 func (s seal) digest() uint32               { return uint32(s) }
 
 // manifest describes what the database must contain at one commit, so that reads can be checked against it. A manifest
-// is computed by a walk that has checked the file, and updated by each later write transaction. The manifest of a
+// is computed when the file's pages are checked, and updated by each later write transaction. The manifest of a
 // finished commit is immutable.
 type manifest struct {
 	transaction uint64
@@ -138,9 +138,10 @@ func (w *walk) sums() (sums bucketSums) {
 // verified reports whether the stored seal matches the records that the walk has read.
 func (w *walk) verified() bool { return w.seal().covers(new(w.sums())) }
 
-// checkSeal compares the records that a finished walk has read with the stored seal. A mismatch is corruption only if
-// no other program can have changed the records. etcd, etcd's tools and troupe before 0.5 do not maintain the seal:
-// they leave it unchanged when they write, or drop it when they copy the database.
+// checkSeal compares the records that a finished walk has read with the seal, the digest of all checksums that is
+// stored in the file. A mismatch is corruption only if no other program can have changed the records. etcd, etcd's
+// tools and troupe before 0.5 do not maintain the seal: they leave it unchanged when they write, or drop it when they
+// copy the database.
 func (w *walk) checkSeal() error {
 	missing := slices.IndexFunc(w.buckets[:], func(b storedBucket) bool { return !b.exists })
 	if missing < 0 && w.verified() {
@@ -156,9 +157,10 @@ func (w *walk) checkSeal() error {
 	return w.compareSums(w.storedSums(), nil, chooseAll)
 }
 
-// storedSums returns the sums of the buckets from which the stored seal was computed. The meta bucket's sum is not
-// stored, because the seal takes its place. So storedSums returns the sum that the walk has found for the meta bucket
-// if the seal matches with that sum, and a deliberately different number otherwise.
+// storedSums returns the stored checksum (sum) of each bucket, from which the seal, the stored digest of all sums, was
+// computed. The meta bucket's sum is not stored, because the seal takes its place. So storedSums returns the sum of the
+// meta bucket's records as w has read them if the seal matches with that sum, and a deliberately different number
+// otherwise.
 func (w *walk) storedSums() (stored bucketSums) {
 	for i, b := range w.buckets {
 		stored[i] = checksum.Sum(b.sequence)
@@ -176,8 +178,8 @@ func (w *walk) sealedIn(transaction uint64) bool {
 	return w.seal().writtenIn(transaction) || w.seal() != 0 && w.meta.sealHoldsIn == transaction
 }
 
-// sealedLast reports whether the last program that changed the records maintains the seal, as troupe does and etcd does
-// not. Only in that case is a mismatch with the seal corruption.
+// sealedLast reports whether the last program that changed the records maintains the seal (the stored digest of all
+// checksums), as troupe does and etcd does not. Only in that case is a mismatch with the seal corruption.
 func (w *walk) sealedLast() (bool, error) {
 	last := w.meta.transaction
 	if w.sealedIn(last) {
@@ -191,12 +193,14 @@ func (w *walk) sealedLast() (bool, error) {
 		return false, err
 	}
 	if older.root == w.meta.root {
-		// The last commit has changed no record. If it has a freelist, it may be the commit in which troupe's start stores
-		// only that list. Every snapshot also has two meta pages with the same root, but has no freelist.
+		// The last commit has changed no record. If it has a freelist, it may come from storeFreelist, so the result is that
+		// of the previous commit. Every snapshot also has two meta pages with the same root, whichever program wrote it, but
+		// has no freelist.
 		return w.meta.freelist != boltNoFreelist && w.sealedIn(last-1), nil
 	}
-	// If the disk has lost the write of the root page, the last commit seems to have an old seal. Another program's commit
-	// would have kept the seal of the previous commit. So read that seal, and compare.
+	// The seal (the stored digest of all checksums) is not from the last commit. Either another program made that commit,
+	// or the disk has lost troupe's write of the root page. Another program would have kept the previous commit's seal,
+	// whereas a stale root page has an older seal. So read the previous commit's seal, and compare.
 	before := newWalk(w.pages, older, nil)
 	err = before.run(func(level []pageRef) ([]pageRef, error) {
 		return slices.DeleteFunc(level, func(r pageRef) bool { return r.parent.tree != rootTree }), nil

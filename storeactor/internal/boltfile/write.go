@@ -12,8 +12,9 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// editsMax is how many edits a write transaction collects before it applies them to its table of checksums. The limit
-// saves memory, because an entry of the table is only a third of the size of an edit.
+// editsMax is how many changes to the key bucket (checksum.Edit) a write transaction collects before it applies them to
+// the in-memory table of that bucket's record checksums. The limit saves memory, because an entry of the table is only
+// a third of the size of an edit.
 const editsMax = 32 << 10
 
 // Begin implements dbfile.File.
@@ -98,9 +99,9 @@ func (w *writeTx) Delete(bucket proto.Bucket, key []byte) error {
 }
 
 // change puts or deletes one record by calling write, and updates the checksums. For the key bucket, the checksum of
-// the replaced record comes from the table in memory. For any other bucket, change computes that checksum from the
-// record in the file. If that record is corrupt, the bucket's sum stays wrong, so the next check still finds the
-// corruption.
+// the replaced record normally comes from manifest.records, a table in memory. For any other bucket, change computes
+// that checksum from the record in the file. If that record is corrupt, the bucket's sum of checksums stays wrong, so
+// the next check still finds the corruption.
 func (w *writeTx) change(name proto.Bucket, key []byte, edit checksum.Edit, write func(*bbolt.Bucket) error) error {
 	bucket := bucketNumber(name)
 	if bucket < 0 {
