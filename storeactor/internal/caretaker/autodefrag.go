@@ -13,14 +13,14 @@ import (
 //
 // Free pages alone are no reason to defragment. Each compaction frees many pages, and the writes until the next
 // compaction fill them again, so a defragmented file would just grow back. Only space that has stayed unused through
-// several compaction cycles counts as waste. The exception is the NOSPACE alarm. Nothing is written under that alarm,
-// and the file's size is the problem, so all space that is unused at present counts as waste.
+// several compaction cycles counts as waste. The exception is the NOSPACE alarm. Clients cannot add data under that
+// alarm, and the file's size is the problem, so all space that is unused at present counts as waste.
 //
 // Only one member should defragment at a time. Members coordinate through raft entries called notices
-// (mvcc.DefragNotice). A member waits until it has seen no notice for defragQuiet, and then proposes a notice as its
-// claim. When the claim has been applied, the member defragments only if the claim is the only new notice. Suppose that
-// m1 and m2 claim at the same time, and that m1's notice comes first in the log. Then m2 always sees two new notices,
-// and backs off.
+// (mvcc.DefragNotice). A member waits until it has seen no notice for at least defragQuiet, and then proposes a notice
+// as its claim. When the claim has been applied, the member defragments only if the claim is the only new notice.
+// Suppose that m1 and m2 claim at the same time, and that m1's notice comes first in the log. Then m2 always sees two
+// new notices, and backs off. The only member of a cluster sends no notices.
 //
 // A member repeats its notice while it defragments. If the member crashes, its notices stop, and another member may
 // claim. So members compare no clocks, and store nothing.
@@ -104,8 +104,9 @@ func (p *defragPlanner) nextStep(now time.Duration, f *defragFacts) defragStep {
 		return defragRenew
 	case defragClaimed:
 		p.phase = defragIdle
-		// Give up if another member's notice was applied too, or if defragmenting is no longer worthwhile. Also give up if
-		// the claim took long to be applied, because the other members may have stopped waiting for this member.
+		// This member's claim, a raft entry (notice) that announces its defragmentation, has been applied. Give up if another
+		// member's notice was applied too, or if defragmenting is no longer worthwhile. Also give up if the claim took long
+		// to be applied, because the other members may have stopped waiting for this member.
 		if f.notices != p.before+1 || now-p.claimedAt > defragQuiet/2 || !p.worthwhile(f) {
 			return defragNothing
 		}
@@ -131,9 +132,10 @@ func (p *defragPlanner) start(now time.Duration) defragStep {
 	return defragStart
 }
 
-// observe records the bytes in use and the count of notices, and starts a new cycle when the current cycle has ended. A
-// cycle normally ends with a compaction. It lasts at least defragCycleMin, so compactions in quick succession count as
-// one. It lasts at most defragCycleMax, so a store that is never compacted has cycles too.
+// observe records the bytes in use and the count of applied defragmentation notices, and starts a new cycle when the
+// current cycle has ended. A cycle is a period for which the peak of the bytes in use is kept. It normally ends with a
+// compaction. It lasts at least defragCycleMin, so compactions in quick succession count as one. It lasts at most
+// defragCycleMax, so a store that is never compacted has cycles too.
 func (p *defragPlanner) observe(now time.Duration, f *defragFacts) {
 	if f.notices != p.notices {
 		p.notices, p.noticedAt = f.notices, now

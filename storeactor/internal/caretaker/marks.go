@@ -15,7 +15,8 @@ import (
 // the revisions that are older than the retention period. A member saves its marks in a file, because a member that
 // restarts more often than once per period would otherwise never compact.
 //
-// A wrong mark would make the member compact too much, so the file does not rely on anything outside itself:
+// A wrong mark would make the member compact too much, so the file is protected against a changed clock and a changed
+// database:
 //
 //   - The file contains ages instead of dates, and an age grows only while the member runs. So a clock that is wrong at
 //     a start does no harm.
@@ -44,7 +45,8 @@ func (list marks) reachedBy(moment time.Duration) (revision proto.Revision) {
 	return revision
 }
 
-// with returns the list with next appended. It leaves next out if the last mark has the same revision, or is less than
+// with returns the list of marks (revisions with the times by which they were reached) with next appended. period is
+// the retention period. with leaves next out if the last mark has the same revision, or is less than
 // period/marksPerPeriod older. Of the marks that are older than period, it keeps only the newest.
 func (list marks) with(next mark, period time.Duration) marks {
 	for len(list) > 1 && next.at-list[1].at >= period {
@@ -59,9 +61,10 @@ func (list marks) with(next mark, period time.Duration) marks {
 	return append(list, next)
 }
 
-// markFormat is the format of one mark in the retention file: the revision, the checksum and the age in milliseconds.
-// The file consists of one line, which has a CRC-32 of the rest of the line, followed by the marks. Anything after that
-// line is ignored, so the file can be overwritten in place with a shorter line.
+// markFormat is the format of one mark in the file that keeps the ages of revisions across restarts. It has the
+// revision, the checksum of the revision's first record, and the age in milliseconds. The file consists of one line,
+// which has a CRC-32 of the rest of the line, followed by the marks. Anything after that line is ignored, so the file
+// can be overwritten in place with a shorter line.
 const markFormat = "%d:%x:%d"
 
 var errMarksDamaged = errors.New("the file is damaged")

@@ -16,8 +16,8 @@ func instantOf(now, began time.Time) instant {
 
 // mayHaveSleptSince reports whether the machine may have been suspended between earlier and i. The sign of a suspension
 // is that the wall clock has advanced further than the monotonic clock, which stands still while the machine is
-// suspended. All earlier notes then seem younger than they are. A wall clock that was set forward gives the same
-// result.
+// suspended. All revisions whose times were recorded earlier then seem younger than they are. A wall clock that was set
+// forward gives the same result.
 func (i instant) mayHaveSleptSince(earlier instant) bool {
 	return (i.wall-earlier.wall)-(i.monotonic-earlier.monotonic) > clockStepMax
 }
@@ -29,12 +29,13 @@ type timeNote struct {
 	reached, current time.Duration
 }
 
-// timeline is the series of notes from which clients estimate when a revision was written. Each note is true
-// independently of the others, so dropping a note only makes the estimates less precise. The elements of the slices are
-// never overwritten, so other goroutines may read a copy of a timeline while the original grows.
+// timeline is the series of notes (timeNote, a revision with bounds on its time) from which clients estimate when a
+// revision was written. Each note is true independently of the others, so dropping a note only makes the estimates less
+// precise. The elements of the slices are never overwritten, so other goroutines may read a copy of a timeline while
+// the original grows.
 type timeline struct {
-	// old, recent and last together are all notes, oldest first. While the cluster is idle, only last is updated. The
-	// revision of last is 0 if there is no note yet.
+	// old, recent and last together are all notes of revisions and their times, oldest first. old is thinned out, and
+	// recent is not. While the cluster is idle, only last is updated. The revision of last is 0 if there is no note yet.
 	old, recent []timeNote
 	last        timeNote
 	// checked is when the wall clock was last compared with the monotonic clock.
@@ -92,8 +93,9 @@ func (t *timeline) notes() []timeNote {
 	return slices.Concat(t.old, t.recent, []timeNote{t.last})
 }
 
-// replace replaces all notes of the timeline. It thins the new notes in the same way as notes that this member takes
-// itself, so the timeline stays bounded however often members restart and inherit each other's notes.
+// replace replaces all of the timeline's notes (revisions with their times). It thins out the older of the given notes,
+// as it does with notes that this member takes itself, so the timeline stays bounded however often members restart and
+// fetch each other's notes.
 func (t *timeline) replace(notes []timeNote) {
 	*t = timeline{checked: t.checked}
 	for _, note := range notes {
@@ -129,8 +131,8 @@ func (t *timeline) keepAsOld(note timeNote) {
 	}
 }
 
-// ages returns the notes in the form in which clients get them, as ages in milliseconds. It rounds each minimum age
-// down and each maximum age up, so that both bounds stay true.
+// ages returns the recorded times of revisions in the form in which clients get them, as ages in milliseconds. It
+// rounds each minimum age down and each maximum age up, so that both bounds stay true.
 func (t *timeline) ages(now instant) []*proto.RevisionNote {
 	if t.last.revision == 0 || now.mayHaveSleptSince(t.checked) {
 		return nil
