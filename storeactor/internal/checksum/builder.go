@@ -29,8 +29,9 @@ func (b *Builder) EndRun() {
 	}
 }
 
-// addChunk appends the records of c. If they all fit into the open chunk, it copies them there, because deletions would
-// otherwise leave ever smaller chunks. If they do not fit, the new table shares c with the old table.
+// addChunk appends the records of c, a chunk of the old table. If b is already filling a chunk and they all fit into
+// it, addChunk copies them there, because deletions would otherwise leave ever smaller chunks. Otherwise the new table
+// shares c with the old table.
 func (b *Builder) addChunk(c *chunk) {
 	if n := len(b.open.entries); n > 0 && n+len(c.entries) <= chunkEntriesMax {
 		if _, fits := b.open.offsetOf(c.position(len(c.entries) - 1)); fits {
@@ -86,8 +87,9 @@ func (t *Table) With(edits []Edit) (edited *Table, added Sum) {
 	if !slices.IsSortedFunc(edits, byPosition) {
 		slices.SortStableFunc(edits, byPosition)
 	}
-	// Also rewrite the chunk before the first edited chunk. A compaction deletes in several steps, and this joins the
-	// small chunk that the previous step has left with the records that this step leaves.
+	// Also rewrite the chunk (a block of the table's entries) before the first edited chunk. A compaction deletes in
+	// several steps, and this joins the small chunk that the previous step has left with the records that this step
+	// leaves.
 	untouched := max(0, chunkOf(t.chunks, edits[0].Position)-1)
 	e := editor{edits: edits}
 	e.open.entries = make([]entry, 0, chunkEntriesMax)
@@ -114,8 +116,8 @@ type editor struct {
 	added Sum
 }
 
-// rewrite adds the records of c to the new table, except for those that an edit replaces or deletes. It also applies
-// all edits up to the last record of c, in order.
+// rewrite adds the records of c, a chunk of the old table, to the new table, except for those that an edit replaces or
+// deletes. It also applies all edits up to the last record of c, in order.
 func (e *editor) rewrite(c *chunk) {
 	for i := range c.entries {
 		p := c.position(i)

@@ -34,9 +34,9 @@ func (e *entry) offset() uint32 { return binary.LittleEndian.Uint32(e[:]) & 0xff
 func (e *entry) crc() CRC       { return CRC(binary.LittleEndian.Uint32(e[3:])) }
 
 // offsetOf encodes p as a 24-bit offset from the chunk's first position, and reports whether p fits into those bits.
-// The upper 16 bits are the distance from the chunk's first main revision. The lower 8 bits are p.minor. If p is in the
-// chunk's first main revision, the lower bits are the distance from the first position's minor instead, so that a
-// revision with many changes can span several chunks.
+// The upper 16 bits are the distance from the chunk's first main revision. The lower 8 bits are p.minor, which encodes
+// the sub revision and the tombstone flag. If p is in the chunk's first main revision, the lower bits are the distance
+// from the first position's minor instead, so that a revision with many changes can span several chunks.
 func (c *chunk) offsetOf(p Position) (offset uint32, fits bool) {
 	main := p.main - c.first.main
 	minor := p.minor
