@@ -20,8 +20,8 @@ type Disk interface {
 	// ReleaseReserveForCopy frees all reserved disk space, for the copy that a defragmentation makes.
 	ReleaseReserveForCopy()
 	// DiskObtainable returns the most bytes that this process could still write to the disk. That is the free space plus
-	// the reserve. For a process that runs as root, it includes the blocks that the file system keeps for root. Any
-	// goroutine may call it.
+	// the space that HoldReserve has allocated for a full disk. For a process that runs as root, it includes the blocks
+	// that the file system keeps for root. Any goroutine may call it.
 	DiskObtainable() int64
 
 	// Hold keeps the database open and locked until the returned function is called. The backend's jobs use Hold, because

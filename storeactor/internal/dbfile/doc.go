@@ -3,6 +3,6 @@
 // transaction is called a view.
 //
 // Package boltfile implements the interface on bbolt. Package modelfile implements it in memory, to simulate crashes.
-// Both manage their transactions with Tracker and Gate. Package storeactor exports the interface's types under the same
-// names.
+// Both manage their transactions with Tracker and Gate. Package storeactor exports the interface's main types under the
+// same names.
 package dbfile

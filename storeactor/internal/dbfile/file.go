@@ -40,7 +40,8 @@ type File interface {
 	// those views return ErrViewCutOff.
 	CutOff()
 	// NeedsRemap reports whether a commit of the given size might outgrow the address space that is mapped for the file.
-	// Such a commit waits until all views are closed, so it would deadlock unless the caller first calls PrepareRemap.
+	// Such a commit waits until all views (read transactions) are closed, so it would deadlock unless the caller first
+	// calls PrepareRemap.
 	NeedsRemap(bytes int64) bool
 	// PrepareRemap revokes all views and blocks View until the next write transaction ends. Call it right before Begin.
 	PrepareRemap()
@@ -49,8 +50,9 @@ type File interface {
 	Copy() (FileCopy, error)
 	// Scratch creates an unlinked temporary file on the same disk.
 	Scratch() (Scratch, error)
-	// Close revokes all views and closes the database. No write transaction may be in progress. A call of FileCopy.Become
-	// may be in progress only if its caller holds the database open with Disk.Hold.
+	// Close revokes all views (read transactions), and closes the database as soon as no Disk.Hold keeps it open. No write
+	// transaction may be in progress. A call of FileCopy.Become may be in progress only if its caller holds the database
+	// open with Disk.Hold.
 	Close() error
 }
 

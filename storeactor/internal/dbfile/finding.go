@@ -21,10 +21,10 @@ func (f *Fault) Error() string { return f.Err.Error() }
 // Unwrap returns Err.
 func (f *Fault) Unwrap() error { return f.Err }
 
-// WithFinding attaches a proto.Finding for the file at path to an error that reports a failed read or corruption. It
-// returns other errors unchanged, and also an error that has a finding already. If an error reports both a failed read
-// and corruption, the finding is for the failed read, because the apparent corruption may be a consequence of that
-// failure.
+// WithFinding attaches a proto.Finding, the record of a fault that a member stores, to an error that reports a failed
+// read or corruption of the file at path. It returns other errors unchanged, and also an error that has a finding
+// already. If an error reports both a failed read and corruption, the finding is for the failed read, because the
+// apparent corruption may be a consequence of that failure.
 func WithFinding(path string, err error) error {
 	if _, found := proto.FindingOf(err); found || err == nil {
 		return err

@@ -9,8 +9,9 @@ const (
 	// CopyHeadroomBytes is the free disk space below which a defragmentation holds back all checkpoints (the commits of
 	// applied writes) until it ends. The amount covers one WAL segment, and some batches and checkpoints.
 	CopyHeadroomBytes = 96 << 20
-	// RegainedBytes applies after the reserve has been released for a compaction on a full disk. Once the disk has this
-	// much free space, the member accepts writes again without waiting for the end of that compaction.
+	// RegainedBytes applies after the disk has filled up, and the reserved disk space (ReserveBytes) has been released so
+	// that a compaction can commit. Once the disk has this much free space, the member accepts writes again without
+	// waiting for the end of that compaction.
 	RegainedBytes = 4 * ReserveBytes
 	// ReserveBytes is the disk space that a database holds in reserve, so that a compaction can commit on a full disk.
 	ReserveBytes = 4 << 20

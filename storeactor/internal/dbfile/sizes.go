@@ -11,8 +11,9 @@ type FileSizes struct {
 	Total int64
 	// InUse is Total without the free pages.
 	InUse int64
-	// Pending is the part of InUse that commits have freed, but that bbolt cannot reuse yet, because an open view may
-	// still read it. If some view is always open, such pages become reusable after two more commits at the earliest.
+	// Pending is the part of InUse that commits have freed, but that bbolt cannot reuse yet, because an open view (read
+	// transaction) may still read it. If some view is always open, such pages become reusable after two more commits at
+	// the earliest.
 	Pending int64
 }
 
