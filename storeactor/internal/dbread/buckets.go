@@ -42,8 +42,9 @@ type Buckets struct {
 	Leases []proto.Lease
 	// Alarms is the content of the alarm bucket.
 	Alarms []codec.Alarm
-	// Membership has the members, the IDs of removed members, the cluster version and the target of a downgrade. Its
-	// ClusterID stays 0, because the database does not contain the cluster's ID.
+	// Membership is read from the buckets members, members_removed and cluster. It includes the members, the IDs of
+	// removed members, the cluster version and the target of a downgrade. Its ClusterID stays 0, because the database does
+	// not contain the cluster's ID.
 	Membership *proto.Membership
 	// AuthEnabled and AuthRevision are the two settings in the auth bucket.
 	AuthEnabled  bool

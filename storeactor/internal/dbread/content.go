@@ -24,7 +24,7 @@ const (
 )
 
 // hashContent returns a hash of the state that a restore preserves: the revision, the keys that exist at that revision,
-// the lease IDs, the alarms, and the state of authentication.
+// the lease IDs, the alarms, whether authentication is on, and the auth revision.
 //
 // Snapshots that different members took of the same state must have the same hash. So the hash omits the old revisions
 // of keys, which members compact at their own pace. It also omits the remaining time of leases, and the position in the

@@ -12,7 +12,8 @@ import (
 // At a start, the records of the key bucket are read in the order of the file's pages, but the index needs the versions
 // of each key in order. So the records are merge-sorted in memory. Each reading goroutine sorts its records in runs
 // that fit into the processor's cache, and packs each run into a compact encoding. One merge of all runs then fills the
-// index. Filling the index in key order is also several times faster than inserting the keys in random order.
+// index. (If memory is short, runPile merges runs earlier too.) Filling the index in key order is also several times
+// faster than inserting the keys in random order.
 const (
 	// RunRecordsMax and runKeyBytesMax limit the number of records that a sorter collects before it packs them into a run,
 	// and the total size of their keys.
@@ -20,15 +21,16 @@ const (
 	runKeyBytesMax = 2 << 20
 	// waitingRecordBytes is the memory that a collected record takes until it is packed, not counting its key.
 	waitingRecordBytes = 80
-	// runBlockBytes is the size of the blocks in which a run is stored. The merge frees each block as soon as it has read
-	// the block, which makes space for the growing index.
+	// runBlockBytes is the size of the blocks in which a sortedRun, a sorted batch of the key bucket's records, is stored.
+	// The merge of all runs at a member's start frees each block as soon as it has read the block, which makes space for
+	// the growing index.
 	runBlockBytes = 16 << 10
 	// packedNumbersBytesMax is the largest size of a packed record, not counting its key.
 	packedNumbersBytesMax = 8 * binary.MaxVarintLen64
 )
 
-// The flags of a packed record. packedTombstone marks a deletion. Each other flag stands for fields that are left out,
-// because they can be derived from the previous record of the run.
+// The flags of a packed record, the compact encoding of a KeyRecord in a sortedRun. packedTombstone marks a deletion.
+// Each other flag stands for fields that are left out, because they can be derived from the previous record of the run.
 const (
 	packedTombstone = 1 << iota
 	packedSameKey

@@ -9,14 +9,16 @@ const (
 	// Unmerged runs may take Go's memory limit divided by pileDivisor, but are always allowed pileBytesMin.
 	pileDivisor  = 8
 	pileBytesMin = 8 << 20
-	// Unmerged runs may also take the size of the merged run divided by mergedDivisor, if that is more. Otherwise a low
-	// memory limit would cause the same records to be merged again too often.
+	// The sorted runs of records that were added since the last merge may also take the size of that merge's result
+	// divided by mergedDivisor, if that is more than pileDivisor allows. Otherwise a low memory limit would cause the same
+	// records to be merged again too often.
 	mergedDivisor = 4
 	// Each sorter may hold the pile's unmergedMax divided by waitingDivisor in records that are not yet packed.
 	waitingDivisor = 32
 )
 
-// runPile collects the sorted runs of all sorters, and merges them early if memory is short.
+// runPile collects the runs (sorted batches of the key bucket's records) from all goroutines that read the database,
+// and merges them early if memory is short.
 //
 // Every run that has a version of a key stores that key again. So all runs together can take several times as much
 // memory as the finished index. Without the early merges, a member that ran within its container's memory limit could

@@ -28,8 +28,8 @@ type SnapshotInfo struct {
 }
 
 // InspectSnapshot checks a database received from a peer, without changing it. It returns an error that wraps
-// dbfile.ErrDamaged if the file is truncated, its pages do not form a valid tree, or a record cannot be decoded or does
-// not match its checksum.
+// dbfile.ErrDamaged if the file is truncated, one of its two meta pages is invalid, its pages do not form a valid tree,
+// or a record cannot be decoded or does not match its checksum.
 //
 // A database written by etcd has no checksums. In such a database, a changed byte inside a client's key or value goes
 // unnoticed.
