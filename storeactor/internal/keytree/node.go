@@ -3,8 +3,8 @@ package keytree
 import "slices"
 
 // The size limits of a node. The first write to a node after Tree.Copy copies the whole node, so larger nodes make
-// writes more expensive, but take less memory per key. A node that is below a quarter of its limits is joined with a
-// neighbour, if the two fit into one node.
+// writes more expensive, but take less memory per key. A node that is below a quarter of its limits after a deletion is
+// joined with a neighbour, if the two fit into one node.
 const (
 	leafKeysMax  = 96
 	leafBytesMax = 4096 // a leaf with a single key may be larger

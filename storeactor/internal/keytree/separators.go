@@ -9,8 +9,9 @@ import (
 // That copy is made again whenever a branch gains or loses a child.
 const sharedSeparatorBytesMax = 256
 
-// joinSeparators concatenates lists of separators, and copies all short separators into one allocation. With one
-// allocation each, separators would be a third of the objects that each garbage collection has to mark.
+// joinSeparators concatenates lists of separators, the keys that divide the children of a branch node. It copies all
+// short separators into one allocation. With one allocation each, separators would be a third of the objects that each
+// garbage collection has to mark.
 func joinSeparators(lists ...[]string) []string {
 	joined := slices.Concat(lists...)
 	size := 0
