@@ -12,9 +12,10 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// Applying an entry usually takes memory in proportion to the entry's size. But two operations can take any amount of
-// memory for a request of a few bytes: the deletion of a range, and a put with ignore_value, which stores the key's
-// value again. A whole revision is written in one commit of the database, and stays in memory until that commit.
+// Applying an entry usually takes memory in proportion to the entry's size. But three operations can take far more
+// memory for a request of a few bytes: the deletion of a range, the revocation of a lease (see leaseEnds), and a put
+// with ignore_value, which stores the key's value again. A whole revision is written in one commit of the database, and
+// stays in memory until that commit.
 const (
 	// Until its commit, a deleted key takes deletionKeyBytes plus recordCopies times the key's length, mostly inside
 	// bbolt's transaction. Both numbers were measured, because bbolt does not export the types from which they could be
@@ -27,8 +28,9 @@ const (
 
 func deletionBytes(key []byte) int64 { return deletionKeyBytes + recordCopies*int64(len(key)) }
 
-// replacementBytes estimates the memory that withTombstone allocates when the key of e is deleted. e may be nil. The
-// result is 0 for a key that is packed into a leaf of the index, because its deletion allocates no entry.
+// replacementBytes estimates the memory for the new index entry that replaces e when the key of e is deleted. The
+// result is 0 if e is nil or the key is deleted already. It is also 0 for a key whose entry is encoded in the bytes of
+// an index leaf (see keyTree), because its deletion allocates no entry.
 func (e *keyEntry) replacementBytes() int64 {
 	if e == nil || !e.alive() || e.packable() {
 		return 0
@@ -48,8 +50,8 @@ const (
 	// tombstoneBytes is the memory that deleting a key adds to the index and to the table of checksums, until a compaction
 	// frees it.
 	tombstoneBytes = 32
-	// spareBytes is the memory that a deletion may use without a reserve. It comes out of the memory that a member leaves
-	// for clients' requests even when the member is full.
+	// spareBytes is the memory that a deletion may use without being covered by DeletionReserve. It comes out of the
+	// memory that a member leaves for clients' requests even when the member's memory is otherwise full.
 	spareBytes = 14 << 20
 )
 

@@ -32,8 +32,9 @@ type countMarks struct {
 	marks []countMark
 }
 
-// take removes and returns the mark of the nearest earlier page of the same list. That is the mark with the same
-// revision and the same range end whose start is closest to keys.From without being greater.
+// take removes and returns the mark (the remembered count of keys) of the nearest earlier page of the same paginated
+// list. That is the mark with the same revision and the same range end whose start is closest to keys.From without
+// being greater.
 func (c *countMarks) take(keys schema.KeyRange, at proto.Revision) (mark countMark, found bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -64,9 +65,10 @@ func (c *countMarks) add(keys schema.KeyRange, at proto.Revision, count int64) {
 	c.marks = append(c.marks, countMark{from: string(keys.From), to: string(keys.To), at: at, count: count})
 }
 
-// livingLongAgo counts the keys that a range had at a revision that is too old for the countLog. If an earlier page of
-// the same list has left its count in a mark, livingLongAgo walks only the keys between the starts of the two pages,
-// and subtracts them from that count. If there is no mark, or the range itself has fewer keys, it walks the range.
+// livingLongAgo counts the keys that a range had at a revision that is too old for the countLog, the log of recent
+// creations and deletions. If an earlier page of the same paginated list has left its count in a countMark,
+// livingLongAgo walks only the keys between the starts of the two pages, and subtracts them from that count. If there
+// is no mark, or the range itself has fewer keys, it walks the range.
 func (r *reader) livingLongAgo(keys schema.KeyRange, at proto.Revision) (count int64) {
 	mark, found := r.counts.older.take(keys, at)
 	// If this page starts at the key "\x00", passed is open-ended, because that key as a range's end means "no end".

@@ -66,8 +66,8 @@ func (m *Machine) Outstanding() int64 { return m.credit.outstanding }
 // A single deletion can exceed any limit, and its commit can take seconds. If that deletion counted against the limit,
 // no other client could write during that time. So the largest uncommitted deletion does not count, provided that it is
 // large and that b needs little memory. This exception does not raise the peak memory, because the deletion could
-// equally have been the last of those writes. A batch that contains another large request has to wait for the
-// deletion's commit.
+// equally have been executed after those small writes, which the limit would have allowed. A batch that contains
+// another large request has to wait for the deletion's commit.
 func (m *Machine) HasCredit(b *proto.Batch, limit int64) bool {
 	c, large := &m.credit, limit/largeCostDivisor
 	if c.outstanding < limit {

@@ -46,8 +46,9 @@ func (v *View) EventsWithin(r schema.KeyRange, from, through proto.Revision, byt
 	return c.events, c.next, c.deletions.bytes, nil
 }
 
-// deletionMeter adds up the memory for the deletion events of one revision. Once the total exceeds allowed, the
-// collector only counts further deletions, and builds no events for them. The zero value allows any amount.
+// deletionMeter adds up the memory for the deletion events of one revision. Once the total exceeds allowed, the search
+// for a watch's events (collector) only counts further deletions, and builds no events for them. The zero value allows
+// any amount.
 type deletionMeter struct {
 	revision       proto.Revision
 	bytes, allowed int

@@ -14,15 +14,16 @@ import (
 
 // Members compare their data at each start. That comparison must cost far less than HashKV, which reads the whole
 // database, so it uses a digest. A digest covers every key and the revision of the key's last change, both of which the
-// index has in memory. Of the values, a digest reads only the newest, because two members whose data has diverged
-// differ in what was written last.
+// index has in memory. A digest reads the values of only the most recently written keys, because two members whose data
+// has diverged differ in what was written last.
 //
 // Unlike HashKV, a digest depends only on what a read at the digest's revision returns. It does not depend on how far a
 // member has compacted.
 
 const (
-	// A digest covers up to digestValuesMax values, newest first, and stops earlier once it has read digestBytesMax.
-	// Members of different releases compare their digests, so neither number may ever change.
+	// A digest, the checksum by which members compare their data at a start, covers up to digestValuesMax values, newest
+	// first, and stops earlier once it has read digestBytesMax. Members of different releases compare their digests, so
+	// neither number may ever change.
 	digestValuesMax = 10_000
 	digestBytesMax  = 4 << 20
 
@@ -48,9 +49,10 @@ type DigestKey struct {
 // DigestKeyOf returns the key of a view's digest at a revision.
 func DigestKeyOf(v *View, at proto.Revision) DigestKey { return DigestKey{weak.Make(v.cache), at} }
 
-// Digest returns a checksum of the keys that exist at the given revision, and of their newest values. It calls rest at
-// intervals, so that the caller can pause or abort the work. It returns ErrCompacted, ErrFutureRevision, the error of a
-// read, or the error of rest.
+// Digest returns a checksum of the keys that exist at the given revision, of their mod revisions, and of the values of
+// the most recently written of those keys (see digestValuesMax). It calls rest at intervals, so that the caller can
+// pause or abort the work. It returns ErrCompacted, ErrFutureRevision, ErrViewCutOff, the error of a read, or the error
+// of rest.
 func Digest(v *View, at proto.Revision, rest func() error) (sum uint32, err error) {
 	if !HasIndex(v.state) {
 		return 0, dbfile.ErrViewCutOff
@@ -164,7 +166,8 @@ func (n *newestVersions) add(version proto.Version) {
 }
 
 // thin drops about the older half of the versions, using the median of a sample. Sorting the versions instead would
-// take most of a digest's time if the keys were written in ascending order.
+// take most of the time of Digest if the keys were written in ascending order. So thin sorts only if that median would
+// leave fewer than digestValuesMax versions.
 func (n *newestVersions) thin() {
 	var sample []proto.Version
 	for i := 0; i < len(n.versions); i += digestValuesMax / 16 {

@@ -7,6 +7,7 @@ func (m *Machine) FreeIndex() {
 	m.tally.due = nil
 }
 
-// HasIndex reports whether a state has an index, without which its keys cannot be read. A state lacks the index only
-// while a snapshot is being installed. The next state with a higher applied index has an index again.
+// HasIndex reports whether a state has the in-memory index of keys, without which its keys cannot be read. A state
+// lacks the index only while a snapshot is being installed. The next state with a higher applied raft index has the
+// index of keys again.
 func HasIndex(s *State) bool { return s.tree != nil }

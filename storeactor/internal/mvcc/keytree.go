@@ -18,8 +18,9 @@ import (
 // the keyEntry.
 type keyTree keytree.Tree[*keyEntry]
 
-// buried is the placeholder that the tree stores as the reference of every packed key that is deleted. Its only purpose
-// is to keep the tree from counting the key as live.
+// buried is the placeholder that the tree stores as the reference of every deleted key that is packed, which means that
+// the key's entry is encoded in the bytes of a leaf. Its only purpose is to keep the tree from counting the key as
+// live.
 var buried = new(keyEntry)
 
 // isPacked reports whether a key with the given reference is packed, so that its entry is encoded in the tree's leaf.
@@ -74,8 +75,8 @@ func (t *keyTree) Get(key []byte) *keyEntry {
 }
 
 // Ascend calls f in key order for each entry, beginning at the key from, until f returns false. The entries are only
-// lent to f: the entry of a packed key, including the key's bytes, is overwritten for the next call. To keep an entry,
-// copy it with entryCopier.
+// lent to f: an entry that was decoded from the bytes of a leaf, including the key's bytes, is overwritten for the next
+// call. To keep an entry, copy it with entryCopier.
 func (t *keyTree) Ascend(from []byte, f func(e *keyEntry) bool) {
 	var lent unpackedEntry
 	t.keys().Ascend(from, func(key, packed []byte, e *keyEntry) bool {
@@ -105,16 +106,17 @@ func (e *keyEntry) packedRef() *keyEntry {
 	return buried
 }
 
-// packedBytesMax is the largest size of a packed entry. It has one byte for the number of versions, two varints for the
-// key's creation revision and version number, two varints for each version, and 8 bytes for the lease.
+// packedBytesMax is the largest size of a keyEntry that is encoded in the bytes of an index leaf. The encoding has one
+// byte for the number of versions, two varints for the key's creation revision and version number, two varints for each
+// version, and 8 bytes for the lease.
 const packedBytesMax = 1 + (2+2*packedEndedMax)*binary.MaxVarintLen64 + 8
 
 // packedUnleased is the bit that stores keyEntry.unleased in the first byte of a packed entry. The other bits of that
 // byte are the number of versions.
 const packedUnleased = 0x80
 
-// appendPacked appends the encoding of a packable entry, without its key. The lease ID takes a fixed 8 bytes, because
-// lease IDs are too large to profit from a varint.
+// appendPacked appends the encoding in which an index leaf stores e, without its key. e.packable must be true. The
+// lease ID takes a fixed 8 bytes, because lease IDs are too large to profit from a varint.
 func (e *keyEntry) appendPacked(to []byte) []byte {
 	to = e.generation(0).appendPacked(to, e.unleased)
 	if e.lease != 0 {
@@ -174,8 +176,9 @@ func (u *unpackedEntry) unpack(key, packed []byte, ref *keyEntry) *keyEntry {
 	return &u.keyEntry
 }
 
-// ownClosed returns e.closed in a form that a long-lived entry may keep. If e belongs to a packed key, its memory may
-// be reused for the next key, so ownClosed returns a copy.
+// ownClosed returns e.closed, the key's generations that ended in a deletion, in a form that a long-lived entry may
+// keep. If e was decoded from the bytes of an index leaf, its memory may be reused for the next key, so ownClosed
+// returns a copy.
 func (e *keyEntry) ownClosed() []generation {
 	if e.alive() || !e.packable() {
 		return e.closed

@@ -22,7 +22,8 @@ func LoadsValues(r *pb.InternalRaftRequest) bool {
 }
 
 // LoadedBytes estimates the memory for the stored values that a write request returns, or stores again because of
-// ignore_value. It looks up the sizes of those values, but does not read the values.
+// ignore_value. It looks up the sizes of those values, but does not read the values. It measures only the first
+// measuredKeysMax keys of each range.
 func LoadedBytes(v *View, r *pb.InternalRaftRequest) (bytes int64, err error) {
 	bytes = valueSizes(func(key, end []byte, revision int64) (total int64) {
 		at, refusal := v.readRevision(proto.Revision(revision), v.revision)

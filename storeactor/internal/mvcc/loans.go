@@ -7,13 +7,13 @@ import (
 // Before a write is proposed, its handler reserves memory for the values that the write will return, at their current
 // sizes. But the values may be far larger when the write is applied. Suppose that 1,500 small transactions are waiting
 // in raft, and that each returns a key that does not exist yet. A put of 1.4 MB to that key is applied before them.
-// Their responses would then take 2 GB within a few turns of the store.
+// Their responses would then take 2 GB almost at once.
 //
-// So the store itself charges a response to the Budget if the response exceeds its reservation by more than
-// LargeValueBytes. (Handlers reserve nothing below that size.) Such a charge is called a loan. Responses share one copy
-// of each large value, and that copy is charged only once. If so many values have grown that the loans exceed
-// responseFreeBytes, the Budget may reject a further loan. The write is then still applied, and only its response
-// fails.
+// So the store itself charges a response to the Budget, the memory pool of client requests, if the response exceeds its
+// reservation by more than LargeValueBytes. (Handlers reserve nothing below that size.) Such a charge is called a loan.
+// Responses share one copy of each large value, and that copy is charged only once. If so many values have grown that
+// the loans exceed responseFreeBytes, the Budget may reject a further loan. The write is then still applied, and only
+// its response fails.
 //
 // A loan is needed until the handler has woken up and has charged the response itself. The store is not told when that
 // happens. So the store returns each loan at the second call of AgeLoans after the loan was made.
@@ -97,9 +97,10 @@ func (l *loans) borrow(budget Budget, body *proto.Body) bool {
 	return true
 }
 
-// cover makes sure that the memory of a write's response is accounted for. It returns the response if the memory was
-// reserved, is charged already, or can be charged now as a loan. Otherwise it releases the response, and returns
-// ErrAnswerTooLarge.
+// cover makes sure that the memory of a write's response is accounted for. It returns the response if the request's
+// handler has reserved that memory to within LargeValueBytes, or if the request loads no stored values. It also returns
+// the response if the memory is already charged to the Budget (the memory pool of client requests), or can be charged
+// now. Otherwise it releases the response, and returns ErrAnswerTooLarge.
 func (m *Machine) cover(c *proto.Command, result *proto.Result) (*proto.Result, error) {
 	if result.Body.Len() <= c.Reserved+LargeValueBytes || m.answers.own > 0 || !LoadsValues(c.Request) ||
 		m.loans.borrow(m.answers.budget, &result.Body) {
@@ -116,8 +117,9 @@ func (m *Machine) HasLoans() bool {
 	return m.loans != nil && m.loans.recent.bytes+m.loans.older.bytes > 0
 }
 
-// AgeLoans gives back to the Budget the memory that was charged for responses before the previous call of AgeLoans. A
-// shared value stays charged if a response has used it again since that call.
+// AgeLoans ends the loans that were made before the previous call of AgeLoans. A loan is memory that the store has
+// charged to the Budget, the memory pool of client requests, for a response that exceeded its reservation. A large
+// value that responses share stays charged if a response has used it again since that call.
 func (m *Machine) AgeLoans() {
 	l := m.loans
 	if l.older.bytes > 0 {

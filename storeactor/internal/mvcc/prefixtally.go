@@ -11,9 +11,9 @@ import (
 // prefixTally tracks how many bytes each prefix with a quota uses. The zero value tracks no prefix.
 //
 // The tally adds the size of each write when the store executes the write. It cannot subtract compacted records in the
-// same way, because the index has no sizes, and looking them up could make the store wait for the disk. So a job
-// outside the store's turns counts each prefix at the start, and again after each compaction that has removed some of
-// the prefix's records. Until that count ends, the prefix's use is too high.
+// same way, because the index has no sizes, and looking them up could make the store wait for the disk. So a background
+// job counts each prefix when the member starts, and again after each compaction that has removed some of the prefix's
+// records. Until that count ends, the prefix's use is too high.
 type prefixTally struct {
 	prefixes []*talliedPrefix
 	// due lists the prefixes that are waiting to be counted. counting is the count that is running, or nil. Only one count
@@ -69,8 +69,9 @@ func (m *Machine) SetPrefixQuotas(quotas []keyspace.PrefixQuota) {
 	t.due = slices.DeleteFunc(t.due, func(p *talliedPrefix) bool { return !slices.Contains(t.prefixes, p) })
 }
 
-// NextPrefixCount begins the count of the next prefix that is waiting for one. It returns nil if no prefix is waiting,
-// if a count is running, or if the index has been freed.
+// NextPrefixCount begins to count the bytes that the keys of a prefix with a quota use, for the next prefix that is
+// waiting for such a count. It returns nil if no prefix is waiting, if a count is running, or if the index has been
+// freed.
 func (m *Machine) NextPrefixCount() *PrefixCount {
 	t := &m.tally
 	if len(t.due) == 0 || t.counting != nil || m.tree == nil {
@@ -83,9 +84,9 @@ func (m *Machine) NextPrefixCount() *PrefixCount {
 	return t.counting
 }
 
-// EndPrefixCount records the result of a count. It ignores a count that was begun by an earlier Machine, before a
-// snapshot was installed. If complete is false, the prefix's use is unknown until the prefix is counted again after the
-// next compaction.
+// EndPrefixCount records how many bytes a prefix with a quota uses, as the finished count c has found. It ignores a
+// count that was begun by an earlier Machine, before a snapshot was installed. If complete is false, the prefix's use
+// is unknown until the prefix is counted again after the next compaction.
 func (m *Machine) EndPrefixCount(c *PrefixCount, complete bool) {
 	t, p := &m.tally, c.prefix
 	if c != t.counting {
@@ -123,9 +124,10 @@ func (t *prefixTally) compacted(key []byte) {
 	}
 }
 
-// queueStale queues the stale prefixes for a new count. The prefixes that are closest to their limits come first,
-// because their writers may be waiting for space. But all of them go behind the prefixes that are already queued, so
-// that frequent compactions cannot starve any prefix.
+// queueStale queues a new count of the used bytes for each prefix that is stale, because a compaction has removed some
+// of its records or its last count has failed. The prefixes that are closest to their limits come first, because their
+// writers may be waiting for space. But all of them go behind the prefixes that are already queued, so that frequent
+// compactions cannot starve any prefix.
 func (t *prefixTally) queueStale() {
 	waiting := len(t.due)
 	for i := range t.prefixes {

@@ -72,8 +72,9 @@ func ShortenPlan(plan []byte) []byte {
 	return bytes.Clone(plan[:len(plan)-len(rest)])
 }
 
-// planned looks up a key of the plan, which an earlier walk has found at the same revision. If the key is gone, a
-// compaction has removed it, and planned returns ErrCompacted.
+// planned looks up a key of the plan, the list of the next keys of a sorted range that is read in chunks. An earlier
+// walk has found that key at the same revision. If the key is gone, a compaction has removed it, and planned returns
+// ErrCompacted.
 func (v *View) planned(key []byte, at proto.Revision) (found, error) {
 	if e := v.peek(key); e != nil {
 		if f, ok := e.get(at); ok {
@@ -170,8 +171,9 @@ func (w *sortWindow) add(item rangeItem) {
 	}
 }
 
-// isFull reports whether so many items of that total size fill the window. A window always takes at least two items:
-// one item to send, and one item at which the next walk begins.
+// isFull reports whether so many items of that total size fill the window, which collects the next keys in sort order
+// during one walk of a range. A window always takes at least two items: one item to send, and one item at which the
+// next walk begins.
 func (w *sortWindow) isFull(items, bytes int) bool {
 	return items >= 2 && (bytes >= sortBytesMax || w.limit > 0 && int64(items) > w.limit)
 }

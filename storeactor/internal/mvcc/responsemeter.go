@@ -7,8 +7,9 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// responseFreeBytes is how many bytes of values the response to a write may load without being charged to the Budget.
-// The amount is enough for a few of the largest values.
+// responseFreeBytes is how many bytes of values the response to a write may load before further loading needs free
+// memory in the Budget, the memory pool of client requests. (A smaller response may still be charged afterwards; see
+// loans.) The amount is enough for a few of the largest values.
 const responseFreeBytes = 8 << 20
 
 // Budget is the memory pool that the responses to writes share with all other client requests. None of its methods may
@@ -50,8 +51,9 @@ func (a *responseMeter) Loaded(bytes int) error {
 	return nil
 }
 
-// LimitResponses sets the budget to which the responses of the store's current turn are charged. budget may be nil. The
-// caller must call ReturnBudget after it has sent those responses.
+// LimitResponses sets the memory pool to which the responses to writes are charged during the store's current turn, in
+// which the store handles one batch of messages. budget may be nil. The caller must call ReturnBudget after it has sent
+// those responses.
 func (m *Machine) LimitResponses(budget Budget) {
 	m.answers.budget = budget
 	m.meter = &m.answers
@@ -60,8 +62,9 @@ func (m *Machine) LimitResponses(budget Budget) {
 	}
 }
 
-// ReturnBudget releases the memory that was charged for the responses of the store's current turn. From then on, the
-// request handlers that have received the responses account for that memory.
+// ReturnBudget releases the memory that was charged for the responses to writes since LimitResponses, except for the
+// loans that AgeLoans releases later. From then on, the request handlers that have received the responses account for
+// the released memory.
 func (m *Machine) ReturnBudget() {
 	if a := &m.answers; a.taken > 0 {
 		a.budget.Return(a.taken)

@@ -9,8 +9,9 @@ import (
 )
 
 // A deletion stays in memory until the database has committed all of it. With a separate write and a separate item in
-// recent for each deleted key, a key would take several times the memory that it took in the index. So all keys that
-// one step of a deletion removes share one write and one item, which contain a tombstoneRun.
+// recent (the in-memory list of uncommitted records) for each deleted key, a key would take several times the memory
+// that it took in the index. So all keys that one step of a deletion removes share one write and one item, which
+// contain a tombstoneRun.
 
 // tombstoneRun holds the tombstones of consecutive deletions within one revision. Each tombstone is encoded as the
 // KeyValue that a watcher gets.
