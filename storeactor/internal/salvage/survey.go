@@ -43,9 +43,10 @@ type Database struct {
 
 // Survey finds the readable records of a corrupt database file. The file must stay open until the last call of CopyTo.
 //
-// The file may contain more than one bbolt commit. Survey chooses the newest commit whose records all match their
-// checksums. It prefers that to a newer corrupt commit, because the WAL can supply the later entries. If no commit
-// matches its checksums, Survey chooses the newest, unless only an older commit still has its applied index.
+// The file may contain more than one bbolt commit. Survey considers the commits that the two meta pages refer to, and
+// searches the file for a commit only if neither is readable. It chooses the newest commit whose records all match
+// their checksums. It prefers that to a newer corrupt commit, because the WAL can supply the later entries. If no
+// commit matches its checksums, Survey chooses the newest, unless only an older commit still has its applied index.
 func Survey(ctx context.Context, from io.ReaderAt, size int64) (*Database, error) {
 	reader := &retryingReader{from: from}
 	file := boltfile.OpenDamaged(ctx, reader, size)
@@ -149,8 +150,9 @@ func (d *Database) intact(bucket proto.Bucket) bool {
 // IndexIntact reports whether the meta bucket, which contains the applied index, shows no sign of corruption.
 func (d *Database) IndexIntact() bool { return d.intact(proto.BucketMeta) }
 
-// eachVersion calls record for each readable record of the key bucket. It returns the gaps in the bucket's tree, and
-// the number of records that it has found for those gaps elsewhere in the file.
+// eachVersion calls record for each readable record of the key bucket. It returns the gaps, the ranges of revisions
+// whose records cannot be read through the bucket's tree, and the number of records that it has found for those gaps
+// elsewhere in the file.
 //
 // The record of a revision never changes, so any copy of the record in the file can fill a gap. Such copies are in the
 // leaves below a lost branch page, and in the pages that earlier commits have left behind.
