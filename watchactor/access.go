@@ -9,8 +9,8 @@ import (
 // Any other string becomes the watch's cancel reason. Ranges are passed as in the client's request, except that an
 // empty key is replaced by "\x00".
 //
-// A new auth policy must be visible to Changed and Refusal no later than History shows the first event that was written
-// under that policy.
+// A new auth policy must be visible to Changed and Refusal no later than the store (Config.History) shows the first
+// event that was written under that policy.
 type Access interface {
 	// Admit checks a request to create a watch. It runs in the goroutine that calls Stream.Request, and may block.
 	Admit(ctx context.Context, key, end []byte) (refusal string)
@@ -28,8 +28,9 @@ type Access interface {
 //
 // Tools often replace a permission by revoking it and granting it again. etcd checks a watch only at its creation, so
 // etcd's clients do not reopen a watch that is cancelled in between. A watch that loses its permission is therefore
-// suspended first: its cursor stays where it is, and it gets neither events nor progress responses. If the permission
-// returns within suspensionMax, the watch resumes at its cursor. Otherwise the watch is cancelled.
+// normally suspended first: it keeps its position, and gets neither events nor progress responses. If the permission
+// returns within suspensionMax, the watch resumes at that position. Otherwise the watch is cancelled. The decision
+// Refused skips the suspension.
 //
 // Resuming discloses nothing, because a user who has the permission again could read the same events from history.
 type AccessDecision uint8
@@ -44,8 +45,8 @@ const (
 // suspension is the state of a watch that has lost its permission, and waits for the permission to return.
 type suspension struct {
 	until time.Time
-	// skipped is true if the watch had events to send during the suspension, and missed its turn. The watch's cursor does
-	// not report those events a second time, so the stream must queue the watch when the suspension ends.
+	// skipped is true if the watch had events to send during the suspension, and missed its turn. The stream is notified
+	// of those events only once, so the stream must queue the watch when the suspension ends.
 	skipped bool
 }
 

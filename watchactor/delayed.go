@@ -10,7 +10,7 @@ import (
 // Some clients, such as older releases of go-zero, then ask for the same revision again without a pause. Only etcd's
 // delay keeps them from doing so thousands of times a second, so troupe delays the cancellation too.
 //
-// Such a watch is never subscribed, and does not delay any other watch. It only occupies its watch ID.
+// Such a watch is never registered for events, and does not delay any other watch. It only occupies its watch ID.
 
 // delayedCompaction is the pending cancellation of a watch that starts at a compacted revision. It is sent when the
 // timer compactionsDue fires.

@@ -2,17 +2,21 @@ package watchactor
 
 import "troupe/proto"
 
-// A revision that is too large for the rings leaves a gap in them, and watches read that revision from history (see
-// loading.go). These watches have kept up, so etcd would deliver their events in revision order with the stream's other
-// watches. To keep that order, a watch that has reached a short gap holds the stream back: the other watches send no
-// later revision until the watch has passed the gap.
+// Watches normally read from rings, the shared buffers of encoded events. A revision that is too large for the rings is
+// left out, which is called a gap, and watches read that revision from the store's history (see loading.go). These
+// watches have kept up, so etcd would deliver their events in revision order with the stream's other watches. To keep
+// that order, a watch that has reached a short gap holds the stream back: the other watches send no later revision
+// until the watch has passed the gap.
 
 // heldGapMax is the length, in revisions, of the longest gap at which a watch holds back the other watches of its
-// stream. A longer gap counts as a backlog, for which no other watch waits.
+// stream, to keep the stream's events in revision order. A gap is a range of revisions that the watch's ring (its
+// buffer of encoded events) lacks, so that the watch must read them from the store. A longer gap counts as a backlog,
+// for which no other watch waits.
 const heldGapMax = 1024
 
-// hold makes the stream's other watches wait for w, if w has reached a short gap in its ring. It records the hold at
-// the first revision that w lacks. w must be in the catch-up queue.
+// hold makes the stream's other watches wait for w, if w has reached a gap of at most heldGapMax revisions that its
+// ring (its buffer of encoded events) lacks. The other watches then send nothing after the first revision that w lacks.
+// w must be in s.catchup, the queue of watches that read from the store's history.
 func (o *orderState) hold(w *watch) {
 	o.unhold(w)
 	first, last, reached := w.cursor.AtGap()

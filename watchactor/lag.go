@@ -7,9 +7,9 @@ import (
 	"troupe/actors"
 )
 
-// The rings keep a stream's unsent events for as long as they have memory, because events in a ring are safe from a
-// compaction. For a client that has stopped reading, that memory is wasted. So a stream drops its backlog from the
-// rings when all of these conditions hold:
+// The rings, the shared buffers of encoded events, keep a stream's unsent events for as long as they have memory,
+// because events in a ring are safe from a compaction. For a client that has stopped reading, that memory is wasted. So
+// a stream drops its backlog from the rings when all of these conditions hold:
 //
 //   - The stream lags, which means that it has more than bounds.lagBytes unread.
 //   - The stream has more ring entries unread than etcd would buffer for it. With fewer entries, the watcher would
@@ -31,8 +31,9 @@ type stallState struct {
 // lagging reports whether the stream has more than bounds.lagBytes unread in the rings, which may take long to send.
 func (s *Stream) lagging() bool { return s.reader.Stats().Bytes > s.client.cfg.bounds.lagBytes }
 
-// overflows reports whether the stream lags, and also has more ring entries unread than etcd would buffer. watchers is
-// the number of watches with events, for each of which etcd buffers one more response.
+// overflows reports whether the stream has more than bounds.lagBytes unread in its rings (the shared buffers of encoded
+// events), and also more unread ring entries than etcd would buffer responses. watchers is the number of watches with
+// events, for each of which etcd buffers one more response.
 func (s *Stream) overflows(watchers int) bool {
 	b, stats := s.client.cfg.bounds, s.reader.Stats()
 	return stats.Bytes > b.lagBytes && stats.Depth > b.stalledEntries+int64(watchers)
@@ -51,9 +52,10 @@ func (s *Stream) armStall() {
 
 func (s *Stream) tick() { s.getRef().Tick() }
 
-// checkStall runs when the stall timer fires, and drops the stream's backlog if the client has stalled. It begins with
-// the watches that have the largest backlogs, and stops once the stream no longer lags. So a quiet watch keeps its few
-// events, even if a busy watch of the same stream loses its backlog.
+// checkStall runs when the timer from armStall fires. It drops the stream's buffered events if the client has taken no
+// response meanwhile, and the backlog is more than etcd would buffer (see overflows). It begins with the watches that
+// have the largest backlogs, and stops once at most bounds.lagBytes are unread. So a quiet watch keeps its few events,
+// even if a busy watch of the same stream loses its backlog.
 func (s *Stream) checkStall() {
 	s.stall.armed = false
 	if s.stall.moved || !s.overflows(0) {
@@ -98,7 +100,7 @@ func (s *Stream) backlogs() []backlog {
 
 // slowWatches returns the value of etcd's gauge of slow watchers. It counts the watches that are reading history, and
 // the watches with unread events on a stream whose backlog would not fit into etcd's buffer. So alerts on that gauge
-// fire for a slow client even while the rings still keep its events.
+// fire for a slow client even while troupe's buffers (the rings) still keep its events.
 func (c *Client) slowWatches() int64 {
 	slow := int64(c.rings.Stats().Behind)
 	for _, s := range c.listStreams() {

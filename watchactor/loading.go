@@ -8,20 +8,22 @@ import (
 	"troupe/proto"
 )
 
-// An event may only refer to its key's previous value, which must be loaded for a watch with prev_kv. A small deletion
-// request can refer to more previous values than fit into the member's memory. So the sizes of those values are looked
-// up before the values are loaded.
+// Some events do not contain their key's previous value, but only its revision. The value must then be loaded for a
+// watch with prev_kv. A small deletion request can refer to more previous values than fit into the member's memory. So
+// if more than unmeasuredMax values must be loaded, their sizes are looked up first.
 //
-// If the values are so large that they need a reservation, the group does not load them, and leaves a gap in the ring.
-// The history reader then loads the values only for a stream that has reserved the memory. If a stream could never get
-// that reservation, the watch is cancelled.
+// If the values are so large that their memory has to be reserved, the group (the actor that encodes the events) does
+// not load them, and leaves their revisions out of the ring (the buffer from which watches read). The history reader,
+// the actor that reads from the store, then loads the values only for a stream that has reserved the memory. If a
+// stream could never get that reservation, the watch is cancelled.
 
 // unmeasuredMax is the largest number of previous values that are loaded without looking up their sizes first.
 const unmeasuredMax = 4
 
 // loadable returns the number n of leading events whose previous values can be loaded within allowed bytes. n covers
 // only whole revisions, and ends with the revision at which the values reach wanted bytes. If not even the first
-// revision fits, n is 0, and need is the memory for that revision.
+// revision fits, n is 0, and need is the memory for that revision. All events count as loadable if the watch has no
+// prev_kv, or if at most unmeasuredMax values have to be loaded.
 func loadable(history Revisions, events []proto.Event, as variant, wanted, allowed int) (n, need int) {
 	if as&variantPrevious == 0 || !lacksMany(events) {
 		return len(events), 0
@@ -70,10 +72,10 @@ func (c *Client) mayLoad(events []proto.Event, as variant) bool {
 	return n == len(events)
 }
 
-// reserveForRevision handles a revision that is too large for a watch's current reservation. If the stream could get
-// the memory, the watch's next read of history waits for a reservation of that size. Otherwise reserveForRevision
-// cancels the watch as if the revision were compacted. The client can then list the keys again, and watch from the next
-// revision.
+// reserveForRevision handles a revision that is too large for the memory that the stream has reserved for a watch's
+// read of history. If the stream could get the memory, the watch's next read of history waits for a reservation of that
+// size. Otherwise reserveForRevision cancels the watch as if the revision were compacted. The client can then list the
+// keys again, and watch from the next revision.
 func (s *Stream) reserveForRevision(p *pull, w *watch, large *piece) {
 	// The watch may have ended while couldReserve had released the mutex. The next step then drops it from the queue.
 	if s.couldReserve(p, large.need) || s.watches[w.id] != w {

@@ -12,9 +12,10 @@ import (
 
 // etcd sends the events of all watches of one stream in revision order, and clients rely on that. For example, one
 // client writes some data and then a key that announces the data, while another client watches both keys. In troupe,
-// the groups fill their rings independently, so the announcement could reach its ring first. A stream with several
-// watches therefore determines the revision up to which all its rings are complete, and merges the rings by revision up
-// to that point.
+// each watch reads from a ring, a buffer of encoded events. Several actors (the groups) fill those rings independently,
+// so the announcement could reach its ring first. A stream with several watches therefore determines the revision up to
+// which all its rings are complete, and merges the rings by revision up to that point. A stream with a large backlog
+// gives up that order (see merges).
 
 // noLimit is higher than the revision of any event.
 const noLimit = proto.Revision(math.MaxInt64)
@@ -42,8 +43,9 @@ type orderState struct {
 	awaited proto.Revision
 	// barrier, if not nil, wakes the stream once all its groups have caught up with the barrier's revision.
 	barrier *barrier
-	// holds counts, for each revision, the watches that must first read that revision from history, because they may have
-	// an event in it. The other watches send nothing later meanwhile (see hold.go).
+	// holds counts, for each revision, the watches that must first read that revision from the store's history, because
+	// their buffer of events lacks it and they may have an event in it. The other watches send nothing later meanwhile
+	// (see hold.go).
 	holds map[proto.Revision]int
 }
 
@@ -53,8 +55,9 @@ type queuedWatch struct {
 }
 
 // merges reports whether the stream sends the events of its watches in revision order across watches. It gives up that
-// order while it joins revisions because of a large backlog. A client that is so far behind needs whole frames of one
-// watch to catch up, and etcd would have given up the order at that backlog too.
+// order while it joins several revisions into one response because of a large backlog. A client that is so far behind
+// needs large responses for one watch at a time to catch up, and etcd would have given up the order at that backlog
+// too.
 func (s *Stream) merges() bool { return len(s.watches) > 1 && !s.joining }
 
 // noteComplete raises order.complete to the revision up to which all events for the stream's watches have arrived in
@@ -84,8 +87,9 @@ func (s *Stream) noteComplete(passedProgress bool) {
 	o.complete = max(o.complete, proto.Revision(complete))
 }
 
-// awaitComplete sends a barrier if a queued event or a read of history is waiting for a group that is still busy. The
-// barrier wakes the stream when the group has caught up.
+// awaitComplete arranges a wake-up if the stream holds back events because a group (an actor that encodes events for
+// watches) may still deliver earlier events. It sends a barrier, a marker message that follows the events through the
+// stream's groups, and wakes the stream when it has passed them all.
 func (s *Stream) awaitComplete() {
 	o := &s.order
 	waits := o.awaited > o.complete || len(o.queue) > 0 && o.queue[0].next > o.complete
@@ -146,8 +150,9 @@ func (s *Stream) unqueue() {
 	s.order.queue = nil
 }
 
-// nextInRing returns the revision of the next unsent event in a watch's ring. ok is false if there is no such event. If
-// the watch is behind its ring, nextInRing queues the watch to read history.
+// nextInRing returns the revision of the next unsent event in a watch's ring, its buffer of encoded events. ok is false
+// if there is no such event, or if the watch is suspended for lack of permission. If the ring lacks the watch's next
+// revision, nextInRing queues the watch to read from the store's history.
 func (s *Stream) nextInRing(w *watch) (next proto.Revision, ok bool) {
 	if w.skipIfSuspended() {
 		return 0, false

@@ -8,8 +8,9 @@ import "troupe/proto"
 // 64 KiB. troupe joins revisions in the first case too. In the second case, it joins them only at a larger backlog than
 // etcd does.
 //
-// Whether or not revisions are joined, a frame takes the events that are waiting for its watch together, and only marks
-// where each response ends. So many responses share the cost of one frame's locks, reservation, wake-up and write.
+// Whether or not revisions are joined, a Frame, the unit that Stream.Next returns, takes the events that are waiting
+// for its watch together, and only marks where each response ends. So many responses share the cost of one frame's
+// locks, reservation, wake-up and write.
 
 // Boundary is the end of one response within a frame.
 type Boundary struct {
@@ -48,16 +49,17 @@ func (s span) revisionsMax() int { return min(s.end-s.start, s.run.revisions) }
 // revisions.
 func frameMemory(bytes, revisions int) int { return bytes + (revisions-1)*boundaryBytes }
 
-// JoinLater adds bytes to the backlog from which the stream joins several revisions into one response. It is for a
-// transport that buffers less here than it would on etcd.
+// JoinLater sets by how many bytes the stream's backlog may exceed the usual threshold before the stream joins several
+// revisions into one response. It is for a transport that buffers less here than it would on etcd.
 func (s *Stream) JoinLater(bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.joinLater = bytes
 }
 
-// joinsLive reports whether the stream joins several revisions from a watch's ring into one response, because of the
-// stream's backlog. As in etcd, a stream that has begun to join revisions continues to do so until it has caught up.
+// joinsLive reports whether the stream joins several revisions from a watch's ring (its buffer of live events) into one
+// response, because of the stream's backlog. As in etcd, a stream that has begun to join revisions continues to do so
+// until it has caught up.
 func (s *Stream) joinsLive(w *watch) bool {
 	if s.joining {
 		return true
@@ -81,7 +83,7 @@ func (w *watch) unreadRevisions() (count int) {
 
 // joinsHistory reports whether the stream joins the revisions of a chunk of history into one response. from is the
 // watch's next revision, and current is the store's revision. Reading history is not enough reason to join, because a
-// watch that keeps up also reads history, to fill the gaps in its ring.
+// watch that keeps up also reads history, for the revisions that its ring (its buffer of live events) lacks.
 func (s *Stream) joinsHistory(w *watch, history *piece, from, current proto.Revision) bool {
 	b := s.client.cfg.bounds
 	asked := from <= w.created

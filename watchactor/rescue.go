@@ -18,13 +18,15 @@ import (
 // watcher that resumes.
 //
 // So troupe prefetches the backlog only when a compaction arrives. This prefetch is called a rescue. The store hands
-// over the history as it was just before the compaction. The history reader then copies the events that the overtaken
-// watches still need into new rings. Those rings count against the same bounds as all other rings, and lose their
-// entries by the same rules.
+// over the history as it was just before the compaction. The history reader, the actor that reads from the store, then
+// copies the events that the overtaken watches still need into new rings (the buffers of encoded events from which
+// watches read). Those rings count against the same bounds as all other rings, and lose their entries by the same
+// rules.
 //
-// A watch that keeps up needs history too, if its ring gets a gap. A follower may apply a large deletion and the
-// following compaction in one turn of the store. The deletion's gap is then still in a mailbox when the compaction
-// arrives. So a rescue looks for the overtaken watches only after a barrier has passed the hub and all groups.
+// A watch that keeps up needs history too, if its ring gets a gap, which means that revisions are left out of it. A
+// follower may apply a large deletion and the following compaction in one turn of the store. The deletion's gap is then
+// still in a mailbox when the compaction arrives. So a rescue looks for the overtaken watches only after a barrier, a
+// marker message that follows the events, has passed all actors that route and encode events (the hub and the groups).
 
 // Past is the store's history as it was just before a compaction. Only one goroutine may use it at a time.
 type Past interface {
@@ -35,9 +37,10 @@ type Past interface {
 
 // Compacting announces a compaction at the given revision. The argument before is the history from before the
 // compaction, from which the watches that the compaction overtakes can still get their events. Without this call, those
-// watches are cancelled.
+// watches are cancelled. They may be cancelled anyway, because the time and memory for reading their events are
+// limited.
 //
-// Call Compacting in the store's turn, before History.Position shows the compaction. Compacting never blocks. The
+// Call Compacting from the store actor, before History.Position shows the compaction. Compacting never blocks. The
 // Client calls before.Release within seconds.
 func (c *Client) Compacting(revision proto.Revision, before Past) {
 	r := &rescue{past: before, until: revision, bytesLeft: rescueBytesMax, deadline: c.sys.Clock().Now().Add(rescueTime)}
@@ -63,9 +66,10 @@ type rescue struct {
 	deadline  time.Time
 }
 
-// rescueKey groups the overtaken watches that share one ring of a rescue. They have the same range and variant, and
-// their distances to the compact revision differ by less than a factor of two. So if a watch is too far behind for its
-// events to be prefetched, a watch that is nearly current is not cancelled with it.
+// rescueKey groups the watches that a compaction has overtaken, and that share one ring (buffer) of prefetched events.
+// They have the same key range, prev_kv setting and filters, and their distances to the compact revision differ by less
+// than a factor of two. So if a watch is too far behind for its events to be prefetched, a watch that is nearly current
+// is not cancelled with it.
 type rescueKey struct {
 	keys     Range
 	as       variant
@@ -91,8 +95,9 @@ type rescueQueue struct {
 	mu     sync.Mutex
 	list   []*rescue
 	closed bool // the history reader is not running
-	// announced counts the rescues that have not yet looked for their overtaken watches. While it is above 0, a watch
-	// without prefetched events waits, and is not cancelled as compacted.
+	// announced counts the rescues that have not yet looked for the watches that their compaction has overtaken. (A rescue
+	// prefetches the events of those watches.) While announced is above 0, an overtaken watch without prefetched events
+	// waits, and is not cancelled as compacted.
 	announced atomic.Int32
 }
 
@@ -120,8 +125,9 @@ func (q *rescueQueue) endFirst() {
 	r.past.Release()
 }
 
-// setClosed ends all rescues, and sets whether the queue rejects new rescues. No watch is left waiting for an ended
-// rescue, because all streams end whenever the history reader stops or restarts.
+// setClosed ends all rescues (the prefetches of events for watches that a compaction has overtaken), and sets whether
+// the queue rejects new rescues. No watch is left waiting for an ended rescue, because all streams end whenever the
+// history reader, the actor that runs the rescues, stops or restarts.
 func (q *rescueQueue) setClosed(closed bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -168,8 +174,9 @@ func (c *Client) rescueStep(self actors.Self[*historyRead]) bool {
 	return len(list) > 1
 }
 
-// begin gives each overtaken watch a cursor in one of the rescue's rings. The rings that start nearest to the compact
-// revision are filled first, because they tend to need the fewest events.
+// begin finds the watches that the compaction has overtaken, and gives each a cursor in a ring, a buffer into which
+// their events will be prefetched. It skips the streams whose clients have stopped reading. The rings that start
+// nearest to the compact revision are filled first, because they tend to need the fewest events.
 func (r *rescue) begin(c *Client) {
 	r.begun = true
 	_, compacted := r.past.Position()
@@ -241,9 +248,10 @@ func (r *rescue) read(c *Client, f *rescueFeed) bool {
 	return f.from <= last
 }
 
-// nextPiece reads the next chunk of history for a feed. If the previous values of a revision are so large that they
-// would need a reservation, nextPiece reads that revision without them. etcd also omits previous values once they are
-// compacted. The events themselves may take as much memory as the bound of all rings.
+// nextPiece reads the next chunk of the history from before the compaction, for the overtaken watches of f. If the
+// previous values of a revision are so large that they would need a reservation of memory, nextPiece reads that
+// revision without them. etcd also omits previous values once they are compacted. The events themselves may take as
+// much memory as all rings (the buffers of encoded events) together may.
 func (r *rescue) nextPiece(c *Client, f *rescueFeed) (*piece, error) {
 	next := piece{keys: f.keys, as: f.as, from: f.from, revision: r.until - 1}
 	if f.as&variantPrevious != 0 {
@@ -266,8 +274,9 @@ func (f *rescueFeed) abandon(last proto.Revision) {
 	f.ring.Gap(int64(min(f.from, last)), int64(last))
 }
 
-// needsFrom returns the first revision that the watch will have to read from the store's history, because neither its
-// ring nor an earlier rescue has that revision. needs is false if the watch's ring lacks nothing.
+// needsFrom returns the first revision that the watch will have to read from the store's history, because that revision
+// is neither in its ring (its buffer of encoded events) nor prefetched for an earlier compaction. needs is false if the
+// watch's ring lacks nothing, or if the watch has no ring yet.
 func (w *watch) needsFrom() (from proto.Revision, needs bool) {
 	if !w.subscribed.Load() {
 		// A cursor in a rescue's ring would report the watch as ready, before the watch's own cursor has a ring.
@@ -301,8 +310,9 @@ func (w *watch) trimRescued() {
 	}
 }
 
-// sendRescued serves w, the first watch in the catch-up queue, when its next revision is compacted. It sends the events
-// that a rescue has prefetched for w, or waits for them. If those events are not available, it cancels w as compacted.
+// sendRescued serves w, the first in the queue of watches that read history, when its next revision is compacted. It
+// sends the events that were prefetched for w when the compaction arrived (see rescue), or waits for them. If those
+// events are not available, it cancels w as compacted.
 func (s *Stream) sendRescued(p *pull, w *watch, from, revision, compacted proto.Revision) {
 	if len(w.rescued) == 0 && s.client.rescues.announced.Load() > 0 {
 		s.retryLater()
@@ -321,8 +331,9 @@ func (s *Stream) sendRescued(p *pull, w *watch, from, revision, compacted proto.
 	}
 }
 
-// nextRescued returns the next chunk that a rescue has prefetched for the watch, beginning at the revision from. next
-// is nil if that chunk has not been read yet. lost is true if no rescue can supply the revision.
+// nextRescued returns the next chunk of events, beginning at the revision from, that was prefetched for the watch
+// because a compaction has overtaken it (see rescue). next is nil if that chunk has not been read yet. lost is true if
+// no such prefetch can supply the revision.
 func (w *watch) nextRescued(from proto.Revision) (next *piece, lost bool) {
 	// If from precedes the rescued revisions, the watch has lost entries of its own ring since the rescue began.
 	if len(w.rescued) == 0 || from < w.rescued[0].from {

@@ -21,12 +21,14 @@ func (r *sendRate) add(now time.Time, bytes int) {
 	r.bytes, r.at = bytes, now
 }
 
-// extraBytes returns by how many bytes the stream's next frame may exceed the usual size.
+// extraBytes returns by how many bytes the stream's next frame (the responses that one call of Next returns) may exceed
+// the usual size.
 //
 // Every frame waits for Go's scheduler and for gRPC. A frame of history also waits for the history reader and for the
 // disk. On a busy member, these waits take milliseconds whatever the frame's size. With frames of a fixed size, a watch
 // could therefore be slower than the writes, and never catch up. So a frame may be half as large as the amount that the
-// client has read recently. Slow, stalled and paced streams read too little to get extra bytes.
+// client has read recently, with at most extraBytesMax extra bytes. A stream that is slow, stalled or rate-limited
+// reads too little to get extra bytes.
 func (s *Stream) extraBytes() int {
 	b := s.client.cfg.bounds
 	usual := 2 * b.catchupBytes // the usual size of a chunk of history with its previous values

@@ -5,12 +5,13 @@ import (
 	"troupe/proto"
 )
 
-// sharedBatch is a batch of events for the overflow group, which serves all ranges that have no group of their own. The
-// batch has one part for each of those ranges that it touches.
+// sharedBatch is a batch of events for the overflow group. A group is an actor that encodes the events of a watched key
+// range, and the overflow group serves all ranges that have no group of their own. The batch has one part for each of
+// those ranges that it touches.
 type sharedBatch struct {
 	parts []part
-	// bytes is the size of the store's whole batch, because any part keeps that batch alive. In a batch that a
-	// sharedBacklog has queued, it is the size of the copied events.
+	// bytes is the size of the store's whole batch, because each of parts is a slice of that batch, and keeps it alive. If
+	// the receiver's mailbox was full and a sharedBacklog has copied the events, bytes is the size of the copied events.
 	bytes int
 }
 
@@ -19,8 +20,9 @@ func (*sharedBatch) message() {}
 // Size is the memory that the message keeps alive.
 func (b *sharedBatch) Size() int { return b.bytes + len(b.parts)*partBytes }
 
-// part is the slice of a batch from the first to the last event of one range, and may include events of other ranges. A
-// part without events is a gap for that range alone.
+// part is the slice of a batch from the first to the last event of one watched key range, and may include events of
+// other ranges. A part without events is a gap: the watches of that range, and no others, must read the revisions first
+// to last from the store's history.
 type part struct {
 	keys        Range
 	events      []proto.Event
@@ -49,10 +51,11 @@ func (p *part) copyOwn() []proto.Event {
 	return own
 }
 
-// sharedBacklog decides which events the overflow group still queues once its mailbox is full. If all later batches
-// became a gap, a flood of writes to one range would force the watches of all other ranges in the group to read
-// history. So each range may queue as much as a mailbox of its own would hold. Only a range that exceeds this bound
-// gets a gap.
+// sharedBacklog decides which events are still queued for the overflow group once its mailbox is full. That group is
+// the actor that serves all watched key ranges without an actor of their own. If all later batches were dropped, a
+// flood of writes to one range would force the watches of all other ranges in the group to read history. So each range
+// may queue as much as a mailbox of its own would hold. A range's events are dropped only if the range exceeds this
+// bound, or if all ranges together have queued as much as sharedMailboxesMax mailboxes hold.
 type sharedBacklog struct {
 	bound actors.Bound // the bound for each single range
 	used  map[Range]actors.Bound
@@ -62,8 +65,9 @@ type sharedBacklog struct {
 	gaps map[Range]*part
 }
 
-// add returns the batch that has to be queued in place of b. It returns nil if all parts of b have only extended
-// earlier gaps. dropped is true if any part of b has become a gap or has extended one.
+// add returns the batch that has to be queued in place of b. The events of a key range that exceeds its bound are
+// replaced by a gap, which makes the range's watches read those revisions from the store's history. add returns nil if
+// b has only extended gaps that are queued already. dropped is true if b has added or extended any gap.
 func (l *sharedBacklog) add(b *sharedBatch) (queued *sharedBatch, dropped bool) {
 	if l.used == nil {
 		l.used = make(map[Range]actors.Bound)
@@ -97,8 +101,8 @@ func (l *sharedBacklog) add(b *sharedBatch) (queued *sharedBatch, dropped bool) 
 	return queued, dropped
 }
 
-// reserve counts a part of the given size against the bounds of its range and of the whole backlog. It returns false if
-// one of those bounds is already reached.
+// reserve counts one batch's events of the given size against the bounds on what may be queued for the key range keys
+// and for all ranges together. It returns false if one of those bounds is already reached.
 func (l *sharedBacklog) reserve(keys Range, bytes int) bool {
 	used := l.used[keys]
 	if used.Messages >= l.bound.Messages || used.Bytes >= l.bound.Bytes || l.bytes/sharedMailboxesMax >= l.bound.Bytes {

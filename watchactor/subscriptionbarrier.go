@@ -6,9 +6,10 @@ import (
 	"troupe/proto"
 )
 
-// subscriptionBarrier orders new watches against the store's batches. In the hub's mailbox, every batch with a revision
-// after a watch's creation follows that watch's subscription. So a new watch does not have to read history, and its
-// first events are in order with the events of the stream's other watches. Nobody blocks while holding the mutex.
+// subscriptionBarrier orders new watches against the store's batches of events. In the mailbox of the hub, the actor
+// that routes those events, every batch with a revision after a watch's creation follows that watch's subscription. So
+// a new watch that asks for no past revision does not have to read history, and its first events are in order with the
+// events of the stream's other watches. Nobody blocks while holding the mutex.
 type subscriptionBarrier struct {
 	mu sync.Mutex
 	// revision is the highest revision of any batch or subscription so far.
@@ -28,8 +29,8 @@ func (e *subscriptionBarrier) admit(last proto.Revision) bool {
 	return e.watched
 }
 
-// subscribe sends a new watch's subscription to the hub. If a batch with a later revision than w.created has been
-// admitted meanwhile, the watch counts as created at that batch's revision.
+// subscribe sends a new watch's subscription to the hub, the actor that routes the store's events. If the store has
+// meanwhile published events with a later revision than w.created, the watch counts as created at that later revision.
 func (c *Client) subscribe(w *watch) {
 	e := &c.entrance
 	e.mu.Lock()
@@ -45,8 +46,9 @@ func (c *Client) subscribe(w *watch) {
 	c.tellHub(subscribe{watch: w})
 }
 
-// closeAfter stops the batches to the hub, which calls it when it has no watch left. number is that of the newest
-// subscription that the hub has seen. If a later subscription is on its way, the batches continue.
+// closeAfter stops the store's batches of events from being sent to the hub, the actor that routes them. The hub calls
+// closeAfter when it has no watch left. number is the sequence number of the newest subscription that the hub has seen.
+// If a later subscription is on its way, the batches continue.
 func (e *subscriptionBarrier) closeAfter(number uint64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
