@@ -87,6 +87,9 @@ func (v variable) conflict(*flag.FlagSet, *options) error {
 // warnOfLeftovers warns of quotes around the variable's value, and of a carriage return at its end. These stay in the
 // value when an environment file is read without a shell. Like etcd, troupe uses the value unchanged, because a data
 // directory with such a name may already exist.
+//
+// There is one exception. If etcd does not have the flag, and its value is not a path, addedValue.Set trims white space
+// from the value. That removes the carriage return, so warnOfLeftovers warns only of quotes for such a flag.
 func (v variable) warnOfLeftovers(o *options) {
 	value, carriageReturn := strings.CutSuffix(v.value, "\r")
 	rules, added := addedFlags[v.flag]
