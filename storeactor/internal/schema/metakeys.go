@@ -9,7 +9,8 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// Keys of the meta, auth and cluster buckets that the store uses itself. The names and formats are etcd's.
+// Keys of the meta, auth and cluster buckets that the store uses itself. The two keys whose names begin with "troupe"
+// exist only in troupe. All the others have etcd's names and formats.
 var (
 	MetaConsistentIndex          = []byte("consistent_index")    // 8 bytes big endian
 	MetaTerm                     = []byte("term")                // 8 bytes big endian, never written when 0
