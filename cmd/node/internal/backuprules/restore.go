@@ -27,8 +27,9 @@ var daemonFlags = strings.NewReplacer("--chain", "--initial-restore-chain", "--t
 // Restore is member.AutoBootstrap.RestoreCluster.
 //
 // Restore writes the WAL into the data directory even if --wal-dir is set, so that a single rename completes the
-// restore. The following start creates the WAL in --wal-dir. Until then, only the database shows that the member has
-// data.
+// restore. The following start reads the member and cluster IDs from that WAL, creates an identical WAL in --wal-dir,
+// and deletes the WAL in the data directory. Until then, --wal-dir has no WAL although the member has data. So code
+// that tests whether the member has data must look for the database too.
 func (b *Backup) Restore(ctx context.Context, cluster autobootstrap.Plan, source autobootstrap.Backup,
 	confirm func() error) error {
 	c, log := b.Config, b.Log
