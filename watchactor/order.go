@@ -20,7 +20,9 @@ import (
 // noLimit is higher than the revision of any event.
 const noLimit = proto.Revision(math.MaxInt64)
 
-// fillMark shows how far a group has filled its rings. The group has unfinished work while filled is less than routed.
+// fillMark shows the progress of one group, as two revisions. A group is an actor that receives committed events from
+// the hub actor, encodes them, and appends them to the buffers (rings) from which watches read. While filled is less
+// than routed, the hub has sent the group events that are not in the rings yet.
 type fillMark struct {
 	// routed is the last revision that the hub has sent to the group. filled is the last revision that the group has put
 	// into its rings.
