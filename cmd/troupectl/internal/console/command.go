@@ -44,7 +44,7 @@ type console struct {
 	relayToken string
 	// examining is a semaphore that allows one run of doctor's checks at a time.
 	examining chan struct{}
-	// summarizing is a semaphore that allows one watch over old events at a time. replay acquires it.
+	// summarizing is a semaphore that allows one call of replay, which watches old events, at a time.
 	summarizing chan struct{}
 }
 
