@@ -29,6 +29,13 @@ const (
 	memoryLimitMin = 96 << 20
 )
 
+// Calls are slower during a collection. If an ordinary load caused one every second, that would raise the 99th
+// percentile of its latency by a third. So a slack of up to calmSlackBytes is spent on making collections rarer still.
+const (
+	calmGCInterval = 3 * time.Second
+	calmSlackBytes = 12 << 20
+)
+
 // gcTuner chooses the collector's percentage.
 type gcTuner struct {
 	// at and allocated are the time and the bytes allocated so far, as of the last collection.
@@ -41,7 +48,7 @@ func (g *gcTuner) collected(now time.Time, allocated, live int64) int {
 	// One short burst, such as the start, at most doubles the slack.
 	rate := float64(allocated-g.allocated) / max(now.Sub(g.at), gcInterval/2).Seconds()
 	g.at, g.allocated = now, allocated
-	slack := min(rate*gcInterval.Seconds(), heapSlackBytes)
+	slack := max(min(rate*gcInterval.Seconds(), heapSlackBytes), min(rate*calmGCInterval.Seconds(), calmSlackBytes))
 	floor := min(gcPercentLarge, max(gcPercentMin, gcPercentLarge*float64(live)/largeHeapBytes))
 	return int(min(gcPercentMax, max(floor, 100*slack/float64(max(live, 1)))))
 }

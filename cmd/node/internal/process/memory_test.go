@@ -31,11 +31,11 @@ func TestGCTuner_GivesSlackOnlyToASmallHeapUnderLoad(t *testing.T) {
 		{"moderate load", gcInterval / 2, 16 * mib, 16 * mib, 200},
 		{"heavy load", 100 * time.Millisecond, 32 * mib, 16 * mib, 275},
 		{"no time between collections", 0, 32 * mib, 16 * mib, 275},
-		{"the start", time.Millisecond, 2 * mib, 2 * mib, 200},
+		{"the start", time.Millisecond, 2 * mib, 2 * mib, 600},
 		{"tiny heap", 100 * time.Millisecond, 32 * mib, mib, gcPercentMax},
 		{"large heap", time.Second, 1024 * mib, 1024 * mib, gcPercentLarge},
 		{"medium heap", 10 * time.Second, 48 * mib, 48 * mib, 75},
-		{"a few large values a second", 2 * time.Second, 32 * mib, 16 * mib, gcPercentMin},
+		{"a few large values a second", 2 * time.Second, 32 * mib, 16 * mib, 75},
 		{"idle again", 2 * time.Minute, mib, 16 * mib, gcPercentMin},
 	} {
 		now, allocated = now.Add(c.after), allocated+c.allocated
