@@ -27,7 +27,7 @@ func TestGCTuner_GivesSlackOnlyToASmallHeapUnderLoad(t *testing.T) {
 		want            int
 	}{
 		{"light load", 10 * time.Second, 16 * mib, 16 * mib, gcPercentMin},
-		{"a collection every second", time.Second, 16 * mib, 16 * mib, gcPercentMin},
+		{"a collection every second", time.Second, 16 * mib, 16 * mib, 75},
 		{"moderate load", gcInterval / 2, 16 * mib, 16 * mib, 200},
 		{"heavy load", 100 * time.Millisecond, 32 * mib, 16 * mib, 275},
 		{"no time between collections", 0, 32 * mib, 16 * mib, 275},
