@@ -17,7 +17,8 @@ const (
 )
 
 func prefixDeletion(prefix string) *pb.InternalRaftRequest {
-	return &pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: []byte(prefix), RangeEnd: []byte(prefix + "~")}}
+	deletion := &pb.DeleteRangeRequest{Key: []byte(prefix), RangeEnd: []byte(prefix + "~")}
+	return &pb.InternalRaftRequest{DeleteRange: deletion}
 }
 
 func revocation(id int64) *pb.InternalRaftRequest {
