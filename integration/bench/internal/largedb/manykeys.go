@@ -22,6 +22,7 @@ const (
 
 	manyKeys           = 1_500_000
 	manyKeysValueBytes = 200
+	joinPutsPerSecond  = 10
 )
 
 // ManyKeysScenario measures how long a member with a large index takes to restart, and to get a new member its data.
@@ -32,10 +33,10 @@ func ManyKeysScenario() runner.Scenario {
 		Figures: []report.Figure{
 			{Key: "restart", Title: "restart until all keys are counted, s", Digits: 2},
 			{Key: "restart cpu", Title: "CPU of the restart, s", Digits: 2},
-			{Key: "restart memory", Title: "anonymous memory after the restart, MiB"},
+			{Key: "restart memory", Title: "peak anonymous memory of the restart, MiB"},
 			{Key: "join", Title: "a new member until all keys are counted, s", Digits: 2},
 			{Key: "join cpu", Title: "CPU of both members meanwhile, s", Digits: 2},
-			{Key: "join memory", Title: "anonymous memory of the new member, MiB"},
+			{Key: "join memory", Title: "peak anonymous memory of the new member, MiB"},
 		},
 	}
 }
@@ -79,6 +80,12 @@ func timeJoin(t *runner.Trial, keys int) error {
 	}
 	learner.SetArgs("--name", runner.MemberName(1), "--initial-cluster", runner.Cluster{t.Server, learner}.Peers(),
 		"--initial-cluster-state=existing")
+	// After a snapshot, etcd 3.7 may not become ready until the cluster commits another entry.
+	puts, err := runner.PutProbe(t, runner.Pace{Clients: 1, PerSecond: joinPutsPerSecond}, "probe/", manyKeysValueBytes)
+	if err != nil {
+		return err
+	}
+	defer puts.Stop(t)
 	leaderCPU := t.StartCPU()
 	if err := timeStart(t, "join", learner, keys); err != nil {
 		return err
@@ -94,9 +101,13 @@ func timeStart(t *runner.Trial, name string, member *harness.Server, keys int) e
 	if err := member.Launch(); err != nil {
 		return err
 	}
-	if err := runner.AwaitReady(t.Ctx, member); err != nil {
+	memory := meter.WatchMemory(member.Pid())
+	err := runner.AwaitReady(t.Ctx, member)
+	peak, memoryErr := memory.Peak()
+	if err := errors.Join(err, memoryErr); err != nil {
 		return err
 	}
+	t.Set(name+" memory", peak.Anonymous)
 	conn, err := member.Dial()
 	if err != nil {
 		return err
@@ -111,7 +122,5 @@ func timeStart(t *runner.Trial, name string, member *harness.Server, keys int) e
 	t.Set(name, time.Since(begin).Seconds())
 	cpu, err := meter.CPUTime(member.Pid())
 	t.Set(name+" cpu", cpu.Seconds())
-	memory, memoryErr := meter.ReadMemory(member.Pid())
-	t.Set(name+" memory", memory.Anonymous)
-	return errors.Join(err, memoryErr)
+	return err
 }
