@@ -311,6 +311,7 @@ var campaigns = []campaign{
 		fuzzed("cmd/internal/backup/continuous", "Object", "Reader", "Headers"),
 		fuzzed("cmd/internal/backup/replay", "Entries", "Backup"),
 		fuzzed("cmd/troupectl/internal/keyfile", "File"),
+		fuzzed("cmd/troupectl/internal/keyfile", "Pieces"),
 		fuzzed("cmd/troupectl/internal/kube", "KubernetesObject", "KubernetesString"),
 		fuzzed("gateway", "Request", "JSON"),
 		fuzzed("gateway/internal/jsonapi", "DirectText"),
