@@ -35,7 +35,7 @@ func Fair[M any](b Bound, route func(M) (queue *FairQueue[M], cost int64)) Polic
 	return p
 }
 
-// Hold(true) stops the delivery of messages from the mailbox's low-priority lane, Normal. They stay in the mailbox
+// Hold with true stops the delivery of messages from the mailbox's low-priority lane, Normal. They stay in the mailbox
 // until Hold(false). Messages in the Control lane and ticks (see Ref.Tick) still arrive. A hold has no effect after
 // Retire, which makes the actor drain its mailbox and end. A restart of the actor ends the hold. Hold may be called
 // only by the actor itself, and the mailbox must have two lanes (see Lanes).
