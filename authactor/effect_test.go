@@ -2,6 +2,7 @@ package authactor
 
 import (
 	"errors"
+	"sync"
 	"testing"
 
 	"go.etcd.io/etcd/api/v3/authpb"
@@ -63,4 +64,26 @@ func TestCheckEffect(t *testing.T) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}
+}
+
+// The gateway checks a request on the policy to which the store is applying another one. The race detector watches.
+func TestCheckEffect_RunsBesideApply(t *testing.T) {
+	loaded, err := LoadPolicy(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	policy := loaded.(*Policy)
+	var callers sync.WaitGroup
+	for _, name := range []string{"a", "b"} {
+		callers.Go(func() {
+			r := &pb.InternalRaftRequest{AuthRoleAdd: &pb.AuthRoleAddRequest{Name: name}}
+			outcome, err := policy.Apply(1, r)
+			if err = errors.Join(err, policy.CheckEffect(r)); err != nil {
+				t.Error(err)
+			} else if roles := outcome.Policy.(*Policy).roles.Keys(); len(roles) != 1 || roles[0] != name {
+				t.Errorf("adding the role %s gave the roles %q", name, roles)
+			}
+		})
+	}
+	callers.Wait()
 }

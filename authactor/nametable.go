@@ -11,7 +11,7 @@ type nameTable[V policyUser | policyRole] interface {
 	Scan(visit func(name string, value V) bool)
 	Set(name string, value V) (previous V, replaced bool)
 	Delete(name string) (V, bool)
-	// clone returns a copy that shares its nodes until either table changes them.
+	// clone returns a copy that shares its nodes with this table. Only the copy may be changed afterwards.
 	clone() nameTable[V]
 }
 
@@ -21,4 +21,9 @@ func newNameTable[V policyUser | policyRole]() nameTable[V] {
 	return btreeTable[V]{new(btree.Map[string, V])}
 }
 
-func (t btreeTable[V]) clone() nameTable[V] { return btreeTable[V]{t.Copy()} }
+// Map.Copy writes to its receiver, so that later changes of the receiver leave the shared nodes alone. A table that is
+// cloned never changes again, and other goroutines may be cloning it too. So Copy gets a private copy of the tree's root.
+func (t btreeTable[V]) clone() nameTable[V] {
+	source := *t.Map
+	return btreeTable[V]{source.Copy()}
+}

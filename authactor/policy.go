@@ -22,9 +22,8 @@ const (
 )
 
 // Policy holds the users, roles and permissions as of one applied raft index. It is immutable: Apply returns a new
-// Policy, which shares all unchanged records with the old one. Apply is not safe for concurrent use, and CheckEffect
-// calls Apply. All other methods are safe for concurrent use. The permission checks treat a nil *Policy as
-// authentication being off.
+// Policy, which shares all unchanged records with the old one. All methods are safe for concurrent use. The permission
+// checks treat a nil *Policy as authentication being off.
 type Policy struct {
 	enabled  bool
 	revision uint64
