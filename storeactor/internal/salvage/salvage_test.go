@@ -37,6 +37,8 @@ func sample(t *testing.T) []byte {
 	writes := []proto.BucketWrite{
 		{Bucket: proto.BucketAuth, Key: schema.AuthEnabledKey, Value: []byte{1}},
 		{Bucket: proto.BucketAuthUsers, Key: []byte("root"), Value: []byte("\x0a\x04root")},
+		{Bucket: proto.BucketCluster, Key: []byte(proto.RevocationKeyPrefix + proto.RevocationID("serial-17")),
+			Value: proto.RevocationRecord{Text: "serial-17"}.Encode()},
 	}
 	for revision := proto.Revision(2); revision < 2+versions; revision++ {
 		kv := codec.KeyValue{Key: fmt.Appendf(nil, "key-%03d", revision), Create: revision, Mod: revision, Version: 1,
@@ -101,6 +103,10 @@ func TestChangedRecordsAreReported(t *testing.T) {
 	sound := sample(t)
 	_, report := salvaged(t, bytes.Replace(sound, []byte("vvv"), []byte("vwv"), 1))
 	if !strings.Contains(report, "keys and values fails") || strings.Contains(report, "users") {
+		t.Error(report)
+	}
+	_, report = salvaged(t, bytes.ReplaceAll(sound, []byte("serial-17"), []byte("serial-18")))
+	if !strings.Contains(report, "revoked client certificates") {
 		t.Error(report)
 	}
 	db, report := salvaged(t, bytes.ReplaceAll(sound, []byte("authEnabled\x01"), []byte("authEnabled\x00")))
