@@ -84,7 +84,7 @@ func (h *hostLookups) leadsTo(ctx context.Context, stored, own *url.URL) bool {
 		return false
 	}
 	return slices.ContainsFunc(h.lookUp(ctx, stored.Hostname()), func(ip netip.Addr) bool {
-		if !net.ParseIP(own.Hostname()).IsUnspecified() {
+		if own.Hostname() != "" && !net.ParseIP(own.Hostname()).IsUnspecified() {
 			return slices.Contains(h.lookUp(ctx, own.Hostname()), ip)
 		}
 		local, err := isLocal(ip)

@@ -61,6 +61,7 @@ func TestStillAtItsAddress(t *testing.T) {
 	}{
 		{"127.0.0.1:1", "0.0.0.0:1", true, false},
 		{"here:1", "[::]:1", true, false},
+		{"here:1", ":1", true, false},
 		{"here:1", "localhost:1", true, false},
 		{"flaky:1", "flaky:1", true, false},
 		{"flaky:1 here:1", "0.0.0.0:1", true, false},
