@@ -368,7 +368,7 @@ func TestDebugActors_ARefusalSinceTheLastSampleIsFullADropIsStrain(t *testing.T)
 		{func(l *actors.LaneStats) { l.Dropped += 3 }, actors.Strained},
 		{func(l *actors.LaneStats) { l.Resynced += 3 }, actors.Strained},
 	} {
-		lane := actors.LaneStats{Bound: actors.Bound{Messages: 10, Bytes: 100}}
+		lane := actors.LaneStats{Bound: actors.Bound{Messages: 10, Bytes: 100}, Rejected: 1} // long ago
 		var h history
 		sample := func(second int64) actorView {
 			return h.next(&actors.Picture{At: time.Unix(second, 0),

@@ -128,7 +128,7 @@ func (h *history) actor(key subject, s *actors.Stats, condition actors.Condition
 		// only as Strained. A rejection is an error for the sender, and counts as Full.
 		switch {
 		case lane.Overflowed == nil || *lane.Overflowed == 0:
-		case l.Rejected > 0:
+		case l.Rejected > laneAt(previous, i).Rejected:
 			condition = max(condition, actors.Full)
 		default:
 			condition = max(condition, actors.Strained)
