@@ -39,8 +39,6 @@ var (
 	ErrApplyTooLarge = errors.New("gateway: the changes of a write do not fit into memory")
 	// ErrMemoryFull refuses a put, a lease or a watch while those that exist fill the member's memory.
 	ErrMemoryFull = admission.ErrMemoryFull
-	// ErrNotReady is not returned any more: calls wait for the member to become ready. Package gateway exports it.
-	ErrNotReady = serving.ErrNotReady
 	// ErrTryElsewhere refuses a request, or ends a stream, that this member cannot serve and another one may.
 	ErrTryElsewhere = serving.ErrTryElsewhere
 	// ErrDraining ends requests and streams because the member stops.
@@ -140,7 +138,6 @@ var (
 		"fit into this member's memory; read the values in pages, at the revision before it")
 	statusReadInterrupted = status.Error(codes.Unavailable, "etcdserver: read interrupted")
 	statusWatchRestarted  = status.Error(codes.Unavailable, "etcdserver: watch restarted")
-	statusNotReady        = status.Error(codes.Unavailable, "etcdserver: server is starting")
 	statusTooManyReports  = status.Error(codes.ResourceExhausted,
 		"etcdserver: too many reports on the keys are waited for")
 	statusNotImplemented = status.Error(codes.Unimplemented, "etcdserver: not implemented by this version of troupe")

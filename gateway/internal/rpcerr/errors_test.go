@@ -201,7 +201,7 @@ func TestErrors_NoClientRepeatsAWriteThatWasApplied(t *testing.T) {
 		rpctypes.ErrGRPCWatchCanceled, rpctypes.ErrGRPCTimeoutWaitAppliedIndex, rpctypes.ErrGRPCInvalidClientAPIVersion,
 		rpctypes.ErrGRPCPermissionNotGiven}
 	beforeAnyProposal := []error{statusMemoryFull, statusUnknownAlarm, statusInvalidRequest, statusUnknownEnum,
-		statusDiskStalled, statusDamaged, statusUnreadable, statusReadInterrupted, statusNotReady, statusTryElsewhere}
+		statusDiskStalled, statusDamaged, statusUnreadable, statusReadInterrupted, statusTryElsewhere}
 	harmlessToRepeat := []error{statusCandidateExpired, statusWaiterDeleted, statusTransferTimeout, statusWatchRestarted,
 		statusWatchPermissionLost, statusTooManyReports, statusSnapshotsOpen}
 	judged := slices.Concat(alsoInEtcd, beforeAnyProposal, harmlessToRepeat)

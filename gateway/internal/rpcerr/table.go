@@ -24,7 +24,6 @@ var errorLines = []mapping{
 	{"gateway.ErrExceedsMemory", ErrExceedsMemory, statusExceedsMemory},
 	{"gateway.ErrApplyTooLarge", ErrApplyTooLarge, statusApplyTooLarge},
 	{"gateway.ErrMemoryFull", ErrMemoryFull, statusMemoryFull},
-	{"gateway.ErrNotReady", ErrNotReady, statusNotReady},
 	{"gateway.ErrTryElsewhere", ErrTryElsewhere, statusTryElsewhere},
 	{"gateway.ErrDraining", ErrDraining, rpctypes.ErrGRPCStopped},
 	{"gateway.ErrWatchCanceled", ErrWatchCanceled, rpctypes.ErrGRPCWatchCanceled},
