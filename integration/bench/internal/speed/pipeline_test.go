@@ -45,8 +45,12 @@ func TestPipeline_AWriteStaysWithinItsAllocationsAndSharesItsSync(t *testing.T) 
 		t.Fatal(err)
 	}
 	t.Logf("floor: %v\ntroupe: %v", floor, got)
-	if got["allocations"] > floor["allocations"]+32 || got["kB"] > floor["kB"]+7 || got["batch"] < 100 {
-		t.Error("want at most 32 allocations and 7 kB more than the floor, and 100 calls per sync")
+	// A member's timers allocate whether or not it has calls. On a busy machine the calls take longer, so more of that
+	// memory is counted for each call.
+	const idleKBPerSecond = 400
+	kB := got["kB"] - idleKBPerSecond/got["rate"]
+	if got["allocations"] > floor["allocations"]+32 || kB > floor["kB"]+6.9 || got["batch"] < 100 {
+		t.Error("want at most 32 allocations and 6.9 kB more than the floor, and 100 calls per sync")
 	}
 }
 
