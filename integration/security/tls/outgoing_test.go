@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -95,29 +96,36 @@ type visit struct {
 
 // fakePeer reports the first connection that delivers a request or ends in a TLS error. It skips those that just
 // break, as they do when the dialer times out. Like etcd, it agrees to h2 without speaking it.
+//
+// Each connection has its own goroutine. Otherwise an idle connection, or a queue of connections that the dialer has
+// already given up, would make every later connection time out too.
 func fakePeer(l net.Listener, config *tls.Config) <-chan visit {
 	config = config.Clone()
 	config.NextProtos = []string{"h2"}
 	first := make(chan visit, 1)
+	var reported sync.Once
+	serve := func(raw net.Conn) {
+		conn := tls.Server(raw, config)
+		_, err := http.ReadRequest(bufio.NewReader(conn))
+		raw.Close()
+		if err != nil && !strings.Contains(err.Error(), "tls: ") {
+			return
+		}
+		state := conn.ConnectionState()
+		v := visit{protocol: state.NegotiatedProtocol, err: err}
+		if len(state.PeerCertificates) > 0 {
+			v.cn = state.PeerCertificates[0].Subject.CommonName
+		}
+		l.Close()
+		reported.Do(func() { first <- v })
+	}
 	go func() {
 		for {
 			raw, err := l.Accept()
 			if err != nil {
 				return
 			}
-			conn := tls.Server(raw, config)
-			_, err = http.ReadRequest(bufio.NewReader(conn))
-			raw.Close()
-			if err == nil || strings.Contains(err.Error(), "tls: ") {
-				state := conn.ConnectionState()
-				v := visit{protocol: state.NegotiatedProtocol, err: err}
-				if len(state.PeerCertificates) > 0 {
-					v.cn = state.PeerCertificates[0].Subject.CommonName
-				}
-				l.Close()
-				first <- v
-				return
-			}
+			go serve(raw)
 		}
 	}()
 	return first
