@@ -24,6 +24,8 @@ type directory struct {
 	link func(from, to string) error
 	// swept is when this process last looked for abandoned temporary files, in Unix seconds.
 	swept atomic.Int64
+	// readable is true if all users may read the files that this process creates. See CreateReadable.
+	readable bool
 }
 
 func newDirectory(top string) *directory { return &directory{top: top, link: os.Link} }

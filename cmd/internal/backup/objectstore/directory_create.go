@@ -68,6 +68,9 @@ func (d *directory) create(ctx context.Context, name string, data []byte) error 
 	}
 	defer func() { _ = os.Remove(f.Name()) }() // if this fails, a later sweep removes the file
 	d.sweep(f)
+	if d.readable {
+		_ = f.Chmod(0o644) // a file system without modes refuses this, and decides itself who may read
+	}
 	if err := errors.Join(writeSynced(ctx, f, data), f.Close()); err != nil {
 		return err
 	}
@@ -84,6 +87,15 @@ func (d *directory) create(ctx context.Context, name string, data []byte) error 
 		return d.renameExclusively(f.Name(), prefix, target)
 	}
 	return err
+}
+
+// CreateReadable makes a directory store create files that every user with access to the directory may read. It has no
+// effect on a bucket. Use it for an object without secrets that an operator writes for the members: the operator is
+// another user than the members, often root. Call CreateReadable before the first use of s.
+func CreateReadable(s Store) {
+	if d, ok := s.(*directory); ok {
+		d.readable = true
+	}
 }
 
 // renameExclusively renames temporary to target unless target exists. It replaces link on file systems without hard

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/proto"
 )
@@ -36,6 +37,7 @@ func transferCommand(e *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			objectstore.CreateReadable(a.Store)
 			r := transferReport{Owner: proto.ClusterID(id).String()}
 			if !force {
 				if err := checkOwnerIsSilent(cmd.Context(), a, r.Owner); err != nil {

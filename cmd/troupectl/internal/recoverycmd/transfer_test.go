@@ -65,6 +65,17 @@ func TestTransfer_DoesNotTakeAnUnreadableSegmentForSilence(t *testing.T) {
 	expect(t, 1, "no readable last segment.*not known", "transfer", "--to=abc", "--url", dir)
 }
 
+// The operator is usually root, and the members are another user.
+func TestTransfer_WritesARecordThatOtherUsersCanRead(t *testing.T) {
+	dir, _ := writer{flush: time.Second, silence: time.Hour, segments: 2}.backup(t)
+	expect(t, 0, "now belongs", "transfer", "--to=abc", "--url", dir)
+	record, err := os.Stat(filepath.Join(dir, continuous.OwnerPrefix+"000000000001"))
+	must(t, err)
+	if record.Mode().Perm() != 0o644 {
+		t.Errorf("the owner record has the mode %v", record.Mode())
+	}
+}
+
 func TestVerify_FailsOnADamagedOwnerRecordUntilATransfer(t *testing.T) {
 	_, url := accident(t, "")
 	expect(t, 0, "belongs", "transfer", "--to=abc", "--force", url)
