@@ -75,6 +75,9 @@ func (d *directDialer) connect(ctx context.Context, address string) (net.Conn, n
 	if !failed || known.peerStopped(failure) {
 		return conn, known.source, err
 	}
+	if known.source != known.connectedFrom { // the source was only a guess after a rejected connection
+		d.routes.setSource(address, netip.Addr{})
+	}
 	if other, exists := d.otherSource(ctx, known.source, failure.Addr); exists {
 		// Most often the peer is just down. Use a short timeout, so that the next attempt from the first source is not
 		// delayed for long.
@@ -97,7 +100,7 @@ func (r route) peerStopped(failure *net.OpError) bool {
 	if r.source.IsValid() {
 		return r.source == r.connectedFrom
 	}
-	return kernelSource(failure.Addr) == r.connectedFrom
+	return sourceFor(failure.Addr, netip.Addr{}) == r.connectedFrom
 }
 
 func (d *directDialer) connectFrom(ctx context.Context, source netip.Addr, address string) (conn net.Conn, err error) {
@@ -125,25 +128,29 @@ func (d *directDialer) otherSource(ctx context.Context, failed netip.Addr, remot
 	if failed.IsValid() {
 		return netip.Addr{}, true
 	}
-	picked := kernelSource(remote)
+	picked := sourceFor(remote, netip.Addr{})
 	if !picked.IsValid() || d.dialer.LocalAddr != nil {
 		return netip.Addr{}, false
 	}
 	own := d.ownAddresses(ctx, picked.Is4())
-	if len(own) == 0 || slices.Contains(own, picked) {
+	// An advertised address may be one from which the host cannot connect: Debian's /etc/hosts gives the host's name a
+	// loopback address, and a host behind NAT does not have its public address.
+	usable := slices.IndexFunc(own, func(a netip.Addr) bool { return sourceFor(remote, a).IsValid() })
+	if usable < 0 || slices.Contains(own, picked) {
 		return netip.Addr{}, false
 	}
-	return own[0], true
+	return own[usable], true
 }
 
-// kernelSource returns the source address that the kernel picks for a peer, or the zero value if there is no route.
-// Connecting a UDP socket sends no packet.
-func kernelSource(remote net.Addr) netip.Addr {
+// sourceFor returns the source address of a connection to a peer, or the zero value if there is no route. The kernel
+// picks the source if wanted is the zero value. Connecting a UDP socket sends no packet.
+func sourceFor(remote net.Addr, wanted netip.Addr) netip.Addr {
 	peer, isTCP := remote.(*net.TCPAddr)
 	if !isTCP {
 		return netip.Addr{}
 	}
-	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(peer.AddrPort()))
+	local := net.UDPAddrFromAddrPort(netip.AddrPortFrom(wanted, 0))
+	conn, err := net.DialUDP("udp", local, net.UDPAddrFromAddrPort(peer.AddrPort()))
 	if err != nil {
 		return netip.Addr{}
 	}

@@ -110,3 +110,21 @@ func TestSource_AFailedConnectionIsTriedFromTheOtherAddress(t *testing.T) {
 		}
 	}
 }
+
+// A peer that dies during a handshake looks as if it had rejected the source address. The failover then depends on
+// seeing that the peer refuses connections.
+func TestSource_AnUnusableAddressDoesNotHideThatThePeerHasStopped(t *testing.T) {
+	const behindNAT = "203.0.113.77" // reserved for documentation, and used only as a source that the host lacks
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	must(t, listener.Close())
+	address := listener.Addr().String()
+	d := &directDialer{network: "tcp", routes: NewRoutes([]string{behindNAT}), dialer: &net.Dialer{Timeout: testTimeout}}
+	if other, exists := d.otherSource(testContext(t), netip.Addr{}, listener.Addr()); exists {
+		t.Errorf("the next source is %v", other)
+	}
+	d.routes.setSource(address, netip.MustParseAddr(behindNAT))
+	if _, err := d.dial(testContext(t), address); err == nil || d.routes.get(address).source.IsValid() {
+		t.Errorf("a source that has never connected is still remembered after the error %v", err)
+	}
+}
