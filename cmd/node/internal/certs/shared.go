@@ -160,13 +160,16 @@ func (s *Set) findShared(state tls.ConnectionState) *x509.Certificate {
 	for _, chain := range append([][]*x509.Certificate{state.PeerCertificates}, state.VerifiedChains...) {
 		for i, c := range chain {
 			serial := c.SerialNumber.Text(16)
+			// A chain ends at a CA in the bundle. The issuer of that CA is not part of the chain, so its records concern only
+			// that CA's own certificate.
+			upwards := chain[i:max(i+1, len(chain)-1)]
 			for _, r := range records {
 				signer := signers[r.Signer]
 				if signer == nil || !r.Has(serial) {
 					continue
 				}
 				presented := slices.ContainsFunc(state.PeerCertificates, c.Equal)
-				if presented && (r.Indirect || c.SerialNumber.BitLen() > countedSerialBits) || isBelow(signer, chain[i:]) {
+				if presented && (r.Indirect || c.SerialNumber.BitLen() > countedSerialBits) || isBelow(signer, upwards) {
 					return c
 				}
 			}

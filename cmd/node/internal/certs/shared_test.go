@@ -49,6 +49,7 @@ func TestShare_RefusesWhomAnotherMembersListRevokes(t *testing.T) {
 		"the root lists a leaf":       {revoke(t, first, below), all, chained, ruleCRL},
 		"the root lists the issuer":   {revoke(t, first, intermediate), all, chained, ruleCRL},
 		"the issuer is in the bundle": {revoke(t, first, intermediate), withIssuer, below, ruleCRL},
+		"a trusted issuer's number":   {revoke(t, first, issue(t, first, numbered(4))), withIssuer, below, ""},
 		"only others have the issuer": {revoke(t, intermediate, below), all, chained, ruleCRL},
 		"an indirect list":            {signList(t, second, 1, revoking(two), distributionPoint(4)), all, two, ruleCRL},
 		"the signer has left":         {revoke(t, first, othersRandom), second.certPEM, othersRandom, ""},
