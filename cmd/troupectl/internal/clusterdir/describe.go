@@ -30,7 +30,7 @@ func (d *Dir) Describe() (planner.World, error) {
 			c := d.describe(a, issued)
 			dir.Issued[c.Serial], dir.Issued[hashOf(issued)] = true, true
 			if c.Revoked && c.Kind == Peer {
-				dir.Revoked = append(dir.Revoked, planner.Revoked{Serial: c.Serial, Name: c.Name, Addresses: c.Hosts})
+				dir.Revoked = appendRevoked(dir.Revoked, a, issued, c)
 			}
 		}
 	}
@@ -58,6 +58,20 @@ func (d *Dir) Describe() (planner.World, error) {
 	w.Directory.Unfounded = initialMembers > 0 && initialMembers+joiners == len(d.Members)
 	d.describeEtcd(&w)
 	return w, nil
+}
+
+// appendRevoked appends the serial numbers that the CA has revoked for a peer certificate. These can include the number
+// of a renewal by another copy of the cluster directory (see withUnseen). A member may be using that renewal, so the
+// planner must withhold its number too until the member has left the cluster.
+func appendRevoked(list []planner.Revoked, a *authority, issued *x509.Certificate, c Certificate) []planner.Revoked {
+	for _, number := range withUnseen(issued, Peer) {
+		serial := number.Text(16)
+		known := slices.ContainsFunc(list, func(r planner.Revoked) bool { return r.Serial == serial })
+		if !known && a.revoked(&x509.Certificate{SerialNumber: number}) {
+			list = append(list, planner.Revoked{Serial: serial, Name: c.Name, Addresses: c.Hosts})
+		}
+	}
+	return list
 }
 
 func describeFiles(contents map[string][]byte) map[string]planner.File {

@@ -115,6 +115,26 @@ func TestAdopt_NotesTheClientsOfAnEarlierRelease(t *testing.T) {
 	}
 }
 
+// The planner withholds only the serial numbers that it knows. Any other would cut off a member that is still a voter.
+func TestDescribe_ListsEverySerialNumberInThePeerList(t *testing.T) {
+	path, listed := unpack(t, "testdata/0.13.0.zip")
+	d, err := OpenWhole(path, listed[len(listed)-1].Expires)
+	must(t, err)
+	t.Cleanup(d.Close)
+	name := d.Members[0].Name
+	_, err = d.Revoke(name)
+	must(t, err)
+	dir := described(t, d).Directory
+	var known []string
+	for _, r := range dir.Revoked {
+		known = append(known, r.Serial)
+	}
+	slices.Sort(known)
+	if want := slices.Compact(dir.Lists[PeerCRLFile].Serials); len(want) < 2 || !slices.Equal(known, want) {
+		t.Errorf("the planner knows %q, but peer.crl lists %q", known, want)
+	}
+}
+
 // The older copy's certificate has the same serial number, and lacks the further address.
 func TestDescribe_TellsARenewalFromThatOfAnotherCopy(t *testing.T) {
 	newer := wholeDir(t, t.TempDir(), "a=a")
