@@ -168,7 +168,7 @@ func (d *Dir) OwnSettingsFile(name string) string { return d.file("settings-" + 
 func (d *Dir) readSettings(members []Member) (err error) {
 	d.Warnings = nil
 	d.misread = map[string][]string{}
-	if err := d.checkSettingsFiles(members); err != nil {
+	if err := d.checkSettingsFiles(); err != nil {
 		return err
 	}
 	if d.settings, err = d.readSettingsFile(d.SettingsFile(), true); err != nil {
@@ -187,8 +187,8 @@ func (d *Dir) readSettings(members []Member) (err error) {
 }
 
 // checkSettingsFiles returns an error for two operator errors that would silently drop settings: a settings file that
-// ends in .yml instead of .yaml, and an empty settings file.
-func (d *Dir) checkSettingsFiles(members []Member) error {
+// ends in .yml instead of .yaml, and an empty settings.yaml.
+func (d *Dir) checkSettingsFiles() error {
 	for _, pattern := range []string{"settings.yml", "settings-*.yml"} {
 		if files, _ := fs.Glob(os.DirFS(d.Path), pattern); len(files) > 0 { // the patterns are valid
 			return fmt.Errorf("%s would not be read; move its lines to %s, and remove it", d.file(files[0]),
@@ -198,12 +198,6 @@ func (d *Dir) checkSettingsFiles(members []Member) error {
 	if isBlank(d.SettingsFile()) {
 		return fmt.Errorf("%s is empty, which would drop every shared setting. Put its lines back; if you want none, "+
 			"write a comment into it", d.SettingsFile())
-	}
-	for _, m := range members {
-		if path := d.OwnSettingsFile(m.Name); isBlank(path) {
-			return fmt.Errorf("%s is empty, which would drop that member's own settings. Put its lines back; if you want "+
-				"none, delete the file", path)
-		}
 	}
 	return nil
 }
@@ -250,7 +244,15 @@ func (d *Dir) readSettingsFile(path string, shared bool) (Settings, error) {
 		d.Warnings = append(d.Warnings, strings.TrimPrefix(warning, "--config-file "))
 	}
 	d.misread[path] = misreadIn(file)
-	if err := Settings(file.Written).check(shared); err != nil {
+	if isBlank(path) {
+		d.misread[path] = []string{path + " is empty, which would drop that member's own settings. Put its lines back; " +
+			"if you want none, delete the file"}
+	}
+	// Dir.mistakes reports a misplaced allowed-cn or allowed-hostname. A directory of release 0.13.0 may have these keys,
+	// and an error here would also keep `apply` from delivering revocations.
+	others := maps.Clone(file.Written)
+	maps.DeleteFunc(others, func(key string, _ json.RawMessage) bool { return strings.HasPrefix(key, "allowed-") })
+	if err := Settings(others).check(shared); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return file.Written, nil

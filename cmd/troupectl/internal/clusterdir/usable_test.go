@@ -95,8 +95,6 @@ func TestSettingsFiles_RefuseOperatorErrors(t *testing.T) {
 		{"settings.yaml", "", "settings.yaml is empty"},
 		{"settings.yaml", " \r\n\t\n", "settings.yaml is empty"},
 		{"settings.yaml", "# none\n", ""},
-		{"settings-a.yaml", "", "settings-a.yaml is empty"},
-		{"settings-a.yaml", "# none\n", ""},
 		{"settings-c.yaml", line, ""}, // c is revoked
 	} {
 		d := threeMembers(t)
