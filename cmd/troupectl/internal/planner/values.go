@@ -35,7 +35,7 @@ var (
 	secretKey = regexp.MustCompile(`password|secret|^(auth|discovery.*)-token$|^discovery-(user|config)$`)
 	// secretValue matches values that contain a secret: credentials in a URL, a secret under a nested key or in a URL's
 	// query, or the age secret key of a backup.
-	secretValue = regexp.MustCompile(`(?i)://[^/]*@|(password|secret|token)[\w-]*(=|":)|AGE-SECRET-KEY`)
+	secretValue = regexp.MustCompile(`(?i)://.*@|(password|secret|token)[\w-]*(=|":)|AGE-SECRET-KEY`)
 )
 
 // Secret reports whether a setting must not be printed.

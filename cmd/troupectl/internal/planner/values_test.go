@@ -8,7 +8,7 @@ import (
 func TestStepText_ShowsOldAndNewValuesButNoSecret(t *testing.T) {
 	old := Settings{"log-level": `"info"`, "cors": `"x"`, "discovery-password": `"hush"`, "discovery-user": `"a:hush"`}
 	next := Settings{"log-level": `"warn"`, "snapshot-count": "5", "discovery-password": `"hush2"`,
-		"discovery-config": `{"token":"hush"}`, "backup-url": `"s3://id:hush@bucket"`,
+		"discovery-config": `{"token":"hush"}`, "backup-url": `"s3://id:a/hush@bucket"`,
 		"backup-encrypt-to": `"AGE-SECRET-KEY-hush"`}
 	text := Step{Kind: Restart, Changes: old.changesTo(next)}.Text()
 	for _, want := range []string{`change log-level from "info" to "warn"`, "set snapshot-count to 5",
