@@ -80,6 +80,13 @@ func TestConfigFile_ReadsWhatEtcdReads(t *testing.T) {
 	}
 }
 
+func TestConfigFile_ReadsRevocationListsUnderEtcdsFieldNames(t *testing.T) {
+	o, _ := fromFile(t, "ClientTLSInfo: {CRLFile: /c}\nPeerTLSInfo: {CRLFile: /p}\n", nil, nil)
+	if client, peer := o.node.ClientTLS.CRLFile, o.node.PeerTLS.CRLFile; client != "/c" || peer != "/p" {
+		t.Errorf("read the lists %q and %q, with the warnings %q", client, peer, o.warnings)
+	}
+}
+
 // What a file leaves out keeps its default, booleans that are true by default among it, whatever flags and variables
 // say; and each of these is named.
 func TestConfigFile_ReplacesFlagsAndVariablesAndNamesEach(t *testing.T) {
