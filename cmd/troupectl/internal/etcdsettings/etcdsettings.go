@@ -77,6 +77,7 @@ func validNames(names []string) []string {
 func (p Process) Values(kinds map[string]Kind) (Values, error) {
 	texts := p.variables()
 	maps.DeleteFunc(texts, func(name, _ string) bool { return kinds[name] == "" })
+	given := map[string]bool{}
 	for rest := p.Arguments; len(rest) > 0 && rest[0] != "--"; rest = rest[1:] {
 		name, value, joined := strings.Cut(strings.TrimLeft(rest[0], "-"), "=")
 		switch {
@@ -89,7 +90,10 @@ func (p Process) Values(kinds map[string]Kind) (Values, error) {
 			rest = rest[1:]
 			value = rest[0]
 		}
-		texts[name] = value
+		if name == "feature-gates" && given[name] { // etcd merges the values of this flag
+			value = texts[name] + "," + value
+		}
+		texts[name], given[name] = value, true
 	}
 	values := Values{}
 	for name, text := range texts {
@@ -154,6 +158,10 @@ func (f File) Names() []string { return validNames(slices.Collect(maps.Keys(f.ke
 // fileOnly are the keys that etcd reads from its configuration file, although it has no flag of that name.
 var fileOnly = []string{"socket-options", "experimental-snapshot-catch-up-entries"}
 
+// crlFlags maps the keys under which etcd reads a revocation list from its file to the flag for that list. The keys are
+// the names of Go fields, as in "ClientTLSInfo: {CRLFile: PATH}".
+var crlFlags = map[string]string{"clienttlsinfo": "client-crl-file", "peertlsinfo": "peer-crl-file"}
+
 // Values returns the settings that etcd takes from the file. It omits the keys that etcd ignores, because troupe would
 // apply some of them. It returns a warning for each omitted key that would otherwise have been carried over.
 func (f File) Values(kinds map[string]Kind) (_ Values, warnings []string, _ error) {
@@ -171,6 +179,11 @@ func (f File) Values(kinds map[string]Kind) (_ Values, warnings []string, _ erro
 		case key == ClientSection || key == PeerSection:
 			if err := json.Unmarshal(value, &section); err != nil {
 				return nil, nil, fmt.Errorf("%s in %s is no map", key, f.path)
+			}
+		case crlFlags[key] != "":
+			var info struct{ CRLFile json.RawMessage }
+			if json.Unmarshal(value, &info) == nil && !isEmpty(info.CRLFile) {
+				values[crlFlags[key]] = info.CRLFile
 			}
 		case isTLS, kinds[key] == "" && !slices.Contains(fileOnly, key):
 			ignore(key, value)

@@ -69,6 +69,23 @@ func TestConvert_GivesTheSameForFlagsVariablesAndAFile(t *testing.T) {
 	}
 }
 
+func TestFile_CarriesOverRevocationListsUnderEtcdsFieldNames(t *testing.T) {
+	f, err := ParseFile("etcd.yaml", []byte("ClientTLSInfo: {CRLFile: /c}\nPeerTLSInfo: {crlfile: /p}\n"))
+	must(t, err)
+	values, warnings, err := f.Values(kinds)
+	if must(t, err); values.Text("client-crl-file") != "/c" || values.Text("peer-crl-file") != "/p" || len(warnings) > 0 {
+		t.Errorf("%s, with the warnings %q", values, warnings)
+	}
+}
+
+func TestProcess_MergesRepeatedFeatureGates(t *testing.T) {
+	p := Process{Arguments: []string{"--feature-gates=A=true", "--name=a", "--feature-gates", "B=false", "--name=b"}}
+	values, err := p.Values(map[string]Kind{"feature-gates": Valued, "name": Valued})
+	if must(t, err); values.Text("feature-gates") != "A=true,B=false" || values.Text("name") != "b" {
+		t.Errorf("%s", values)
+	}
+}
+
 // troupe would apply these keys, and so refuse clients that etcd admits.
 func TestFile_DropsWhatEtcdIgnores(t *testing.T) {
 	f, err := ParseFile("etcd.yaml", []byte("trusted-ca-file: /ca\nbackup-dir: /b\nclient-transport-security:\n"+
