@@ -54,7 +54,7 @@ func (l RevocationList) section(s planner.Settings) (section Settings) {
 // meant.
 func (d *Dir) mistakes(m Member, s planner.Settings) []string {
 	own := d.OwnSettingsFile(m.Name)
-	found := slices.Concat(d.misread[d.SettingsFile()], d.misread[own], valueMistakes(s))
+	found := slices.Concat(d.misread[d.SettingsFile()], d.misread[own], valueMistakes(s), d.joinerMistakes(m, s))
 	for _, key := range slices.Sorted(maps.Keys(s)) {
 		applies := func(l RevocationList) bool { return l.Flag == key && l.isAtTopLevel(s) }
 		if topLevelTLSKey.MatchString(key) && !slices.ContainsFunc(revocationLists, applies) {
