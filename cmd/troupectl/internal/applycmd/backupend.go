@@ -61,6 +61,8 @@ func (h *host) backupEnd(ctx context.Context, s planner.Settings, cluster proto.
 		Latest *struct {
 			Chain        string                  `json:"chain"`
 			RestorePoint continuous.RestorePoint `json:"moment"`
+			LastIndex    proto.Index             `json:"last_index"`
+			LastTerm     proto.Term              `json:"last_term"`
 		} `json:"latest"`
 		LatestError string `json:"latest_error"`
 	}
@@ -74,7 +76,8 @@ func (h *host) backupEnd(ctx context.Context, s planner.Settings, cluster proto.
 		return nil, fmt.Errorf("its latest moment is of cluster %s, but the survivors are of cluster %v", writer, cluster)
 	}
 	b := &copies.Backup{Revision: report.Latest.RestorePoint.Revision}
-	b.End.Index = report.Latest.RestorePoint.Index
+	// The host's troupectl may be of release 0.13.0, which reports no last entry.
+	b.End.Index, b.End.Term = max(report.Latest.LastIndex, report.Latest.RestorePoint.Index), report.Latest.LastTerm
 	return b, nil
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/internal/walmatch"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/copies"
 	"troupe/proto"
@@ -72,12 +73,15 @@ func (s *source) end(ctx context.Context, e *cli.Env, cluster proto.ClusterID) (
 	if writer := continuous.ClusterOf(name); cluster != 0 && writer != cluster.String() {
 		return nil, fmt.Errorf("its latest moment is of cluster %s, but the directories are of cluster %v", writer, cluster)
 	}
-	b := &copies.Backup{Revision: last.Revision}
-	b.End.Index = last.Index
-	chain := opened.chains[slices.IndexFunc(opened.chains, func(c *continuous.Chain) bool { return c.Name == name })]
+	return &copies.Backup{Revision: last.Revision, End: opened.lastEntry(name, last)}, nil
+}
+
+// lastEntry returns the position of the last log entry in the named chain, whose latest restore point is last. The term
+// is 0 if no segment reaches that restore point.
+func (s *session) lastEntry(name string, last continuous.RestorePoint) walmatch.Position {
+	chain := s.chains[slices.IndexFunc(s.chains, func(c *continuous.Chain) bool { return c.Name == name })]
 	if head := chain.Head; head != nil && head.Segment.Last >= last.Index {
-		b.End.Index = head.Segment.Last
-		b.End.Term = head.Segment.LastTerm
+		return walmatch.Position{Index: head.Segment.Last, Term: head.Segment.LastTerm}
 	}
-	return b, nil
+	return walmatch.Position{Index: last.Index}
 }

@@ -70,7 +70,8 @@ func (s *session) report(ctx context.Context, scanMax int) (r backupReport, err 
 		r.LatestError = err.Error()
 	} else {
 		chain, last := plan.End()
-		r.Latest = &latestReport{chain, last}
+		end := s.lastEntry(chain, last)
+		r.Latest = &latestReport{chain, last, end.Index, end.Term}
 	}
 	return r, nil
 }

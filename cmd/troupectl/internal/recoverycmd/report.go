@@ -6,6 +6,7 @@ import (
 
 	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/proto"
 	"troupe/proto/bytesize"
 )
 
@@ -27,6 +28,9 @@ type backupReport struct {
 type latestReport struct {
 	Chain        string                  `json:"chain"`
 	RestorePoint continuous.RestorePoint `json:"moment"`
+	// LastIndex and LastTerm are the position of the chain's last log entry. LastTerm is 0 if it is unknown.
+	LastIndex proto.Index `json:"last_index"`
+	LastTerm  proto.Term  `json:"last_term"`
 }
 
 type chainReport struct {

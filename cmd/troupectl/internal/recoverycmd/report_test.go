@@ -77,6 +77,9 @@ func TestAllCommandsAgreeThatTheLatestRestorePointIsLost(t *testing.T) {
 	h.Base()
 	expect(t, 0, "is valid", "verify", url)
 	expect(t, 0, "The latest moment is revision 3 .* in c1-0002", "list", url)
+	h.Apply(backuptest.Put("k", "kept", 0))
+	h.Segment()
+	expect(t, 0, `"last_index":[1-9]\d*,"last_term":[1-9]`, "list", url, "-w", "json")
 }
 
 func TestList_PlaintextInAnEncryptedChain(t *testing.T) {
