@@ -6,7 +6,6 @@
 package inorder
 
 import (
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,11 +20,6 @@ const (
 	// sent. At this limit or at streamCallsMax, a stream waits for its own oldest call. If it has none, it runs the new
 	// call on its own goroutine.
 	callsMax = 4 * streamCallsMax
-	// yieldingCalls is the number of concurrent calls, over all streams, from which a stream yields the CPU before it
-	// starts another. Calls also appear slow when they only wait for the CPU. A flood of calls would then create callsMax
-	// goroutines, whose stacks take over 100 MiB, and would finish no sooner. Yielding lets the runnable calls finish
-	// first. It does not delay a stream whose calls wait for the network, because those calls are not runnable.
-	yieldingCalls = 256
 )
 
 // Budget counts the concurrent calls of all streams of a server. The zero value is ready for use.
@@ -67,9 +61,6 @@ func New[R any](budget *Budget, send func(R, time.Duration) error, fail func(err
 // Do runs call and sends its result. Both may happen after Do has returned. If Do returns an error, the stream must
 // end.
 func (c *Calls[R]) Do(call func() (R, error)) error {
-	if len(c.unsent) > 0 && c.budget.used.Load() >= yieldingCalls {
-		runtime.Gosched()
-	}
 	for len(c.unsent) > 0 && isClosed(c.unsent[0]) {
 		c.unsent = c.unsent[1:]
 	}

@@ -2,7 +2,6 @@ package inorder
 
 import (
 	"errors"
-	"runtime"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -51,24 +50,6 @@ func TestCalls_OverlapWithinTheirBounds(t *testing.T) {
 			})
 		})
 	}
-}
-
-// With one processor, a call that only computes ends as soon as it runs.
-func TestCalls_ThatQueueForTheProcessorDoNotFillTheBudget(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	synctest.Test(t, func(t *testing.T) {
-		var budget Budget
-		calls := New(&budget, func(int, time.Duration) error { return nil }, nil)
-		err := calls.Do(func() (int, error) { time.Sleep(slowCall); return 0, nil })
-		most := int64(0)
-		for i := 0; i < streamCallsMax && err == nil; i++ {
-			err = calls.Do(func() (int, error) { return i, nil })
-			most = max(most, budget.used.Load())
-		}
-		if err = errors.Join(err, calls.Wait()); err != nil || most > 2*yieldingCalls {
-			t.Errorf("%d calls overlapped: %v", most, err)
-		}
-	})
 }
 
 func TestCalls_AnErrorFollowsEarlierResultsAndEndsTheStream(t *testing.T) {
