@@ -8,10 +8,14 @@ import (
 // pieceLines is the number of lines that parseInPieces normally passes to the YAML library at a time.
 const pieceLines = 2000
 
+// rejectedLinesMax is the length from which a rejected piece is not tried again with more lines. Such a piece most
+// likely has a mistake, and every further attempt would only delay the error message.
+const rejectedLinesMax = 4 * pieceLines
+
 // parseInPieces parses a long file that begins like the output of `troupectl export`, in pieces of about size lines. If
-// ok is true, the result is the same as from parseLines. ok is false for any other kind of file, and for every file
-// that parseLines would reject. The caller then parses the whole file with parseLines, so that all error messages come
-// from one place.
+// ok is true, the result is the same as from parseLines. ok is false for any other kind of file, for every file that
+// parseLines would reject, and for some files with very long values. The caller then parses the whole file with
+// parseLines, so that all error messages come from one place.
 //
 // The purpose is to save memory: the YAML library builds a tree of the whole document, which is many times larger than
 // the text. So each call of the library gets only the header, which ends with the line "keys:", and one piece of the
@@ -35,7 +39,9 @@ func parseInPieces(lines []string, size int) (file File, ok bool) {
 		piece, err := parseLines(slices.Concat(header, lines[start:end]))
 		isLast := end == len(lines)
 		switch {
-		case piece.inBraces, err != nil && isLast: // between braces, a line may have several pairs
+		case piece.inBraces: // between braces, a line may have several pairs
+			return File{}, false
+		case err != nil && (isLast || end-start >= rejectedLinesMax):
 			return File{}, false
 		case !isLast && (err != nil || len(piece.Pairs) < 2):
 			length = 2 * (end - start)
