@@ -23,6 +23,9 @@ import (
 // both client and members. The concurrency is between importsAtOnceMin and importsAtOnceMax. It exceeds the minimum
 // only if the concurrent requests together stay within importBytesAtOnce, so that the last request does not time out on
 // a slow network.
+//
+// A client with a password always uses the minimum. When its token ends, the client logs in once for each write that is
+// under way, and the member could not check 128 passwords before the writes time out.
 const (
 	importsAtOnceMin  = 16
 	importsAtOnceMax  = 128
@@ -124,7 +127,8 @@ func (im *importer) run(ctx context.Context, in io.Reader) error {
 // each calls step for the input's keys, several at a time, and stores the returned action in each key. It skips the
 // keys of locks and elections unless includeLocks is set. It stops after the first error.
 func (im *importer) each(ctx context.Context, step func(context.Context, *importKey) (action, error)) error {
-	return inParallel(ctx, importsAtOnce(im.input.keys), len(im.input.keys), func(i int) (err error) {
+	atOnce := importsAtOnce(im.input.keys, im.client.Username != "")
+	return inParallel(ctx, atOnce, len(im.input.keys), func(i int) (err error) {
 		k := &im.input.keys[i]
 		if im.leavesOut(k.exported) {
 			k.action = actionLock
@@ -137,7 +141,10 @@ func (im *importer) each(ctx context.Context, step func(context.Context, *import
 	})
 }
 
-func importsAtOnce(keys []importKey) int {
+func importsAtOnce(keys []importKey, hasPassword bool) int {
+	if hasPassword {
+		return importsAtOnceMin
+	}
 	largest := txnBytesPerKey
 	for _, k := range keys {
 		largest = max(largest, writeBytes(k.exported))

@@ -51,8 +51,11 @@ func TestInParallel_BeginsNoStepAfterAFailureOrAnInterrupt(t *testing.T) {
 func TestImportsAtOnce_FollowsTheLargestValue(t *testing.T) {
 	for size, want := range map[int]int{0: importsAtOnceMax, 8000: 32, 1 << 20: importsAtOnceMin} {
 		keys := []importKey{{Key: []byte("a")}, {Key: []byte("b"), Value: make([]byte, size)}}
-		if got := importsAtOnce(keys); got != want {
+		if got := importsAtOnce(keys, false); got != want {
 			t.Errorf("%d bytes: got %d, want %d", size, got, want)
+		}
+		if got := importsAtOnce(keys, true); got != importsAtOnceMin {
+			t.Errorf("%d bytes, with a password: got %d", size, got)
 		}
 	}
 }
