@@ -236,6 +236,23 @@ func TestPruningFollowsARenamedMember(t *testing.T) {
 	})
 }
 
+func TestPruningSparesTheMemberWhoseDataWasCopied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		original := newConfig(t)
+		runAndStop(t, original, &member{}, 0)
+		clone := original
+		clone.Name, clone.SeriesFile = "clone", filepath.Join(t.TempDir(), filepath.Base(original.SeriesFile))
+		for _, suffix := range []string{"", "-names"} {
+			if err := os.Link(original.SeriesFile+suffix, clone.SeriesFile+suffix); err != nil {
+				t.Fatal(err)
+			}
+		}
+		runAndStop(t, original, &member{}, time.Hour)
+		runAndStop(t, clone, &member{}, 3*time.Hour)
+		wantFiles(t, original, "a_b-*-1.db", "a_b-*-2.db", "clone-*-3.db", "clone-*-4.db")
+	})
+}
+
 func TestBackupLeavesSpaceOnTheMembersDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, m := newConfig(t), &member{}

@@ -54,6 +54,10 @@ func writeJob(cfg *Config, s *series, taken time.Time, from inspected, moved fun
 			}
 			return err
 		}, func(temporary string) error { return snapshotfile.VerifyChecksum(ctx, temporary, progress) })
+		if m.err == nil {
+			// If this fails, the file is merely not pruned after a rename.
+			_ = s.names.note(ctx, s.member, s.newest().number+1)
+		}
 		if m.err == nil && cfg.Keep > 0 {
 			s.prune(&cfg.Log, cfg.Keep-1, from.revision)
 		}

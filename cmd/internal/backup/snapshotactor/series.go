@@ -25,8 +25,6 @@ const (
 	timeLayout   = "20060102T150405Z"
 	nameBytesMax = 100
 	idLength     = 10
-	// namesMax is how many of the member's past names are remembered. Beyond that, the oldest names are dropped.
-	namesMax = 1000
 )
 
 var (
@@ -41,11 +39,13 @@ var (
 // cluster is bootstrapped again with the same flags, it gets the same IDs.
 type series struct {
 	dir, member, id string
+	names           *usedNames
 	files           []file // oldest first; sorted by number and not by time, because the clock may have jumped
 }
 
 type file struct {
 	name     string
+	member   string
 	taken    time.Time
 	revision proto.Revision
 	number   int64
@@ -66,14 +66,14 @@ func openSeries(ctx context.Context, c *Config) (*series, error) {
 		return nil, err
 	}
 	s := &series{dir: c.Dir, id: id, member: unsafeName.ReplaceAllString(c.Name[:min(len(c.Name), nameBytesMax)], "_")}
-	names, err := memberNames(ctx, snapshotfile.StateFile(c.SeriesFile+"-names"), s.member)
-	if err != nil {
+	if s.names, err = readNames(snapshotfile.StateFile(c.SeriesFile + "-names")); err != nil {
 		return nil, err
 	}
-	for i, name := range names {
-		names[i] = regexp.QuoteMeta(name)
+	names := []string{regexp.QuoteMeta(s.member)}
+	for _, used := range s.names.list {
+		names = append(names, regexp.QuoteMeta(used.name))
 	}
-	pattern := `(?:` + strings.Join(names, "|") + `)-(\d{8}T\d{6}Z)-rev(\d+)-` + id + `-(\d{1,18})\.db`
+	pattern := `(` + strings.Join(names, "|") + `)-(\d{8}T\d{6}Z)-rev(\d+)-` + id + `-(\d{1,18})\.db`
 	complete, partial := regexp.MustCompile(`^`+pattern+`$`), regexp.MustCompile(`^\.`+pattern+`\.\d+\.part$`)
 	for _, entry := range entries {
 		if !entry.Type().IsRegular() {
@@ -83,14 +83,15 @@ func openSeries(ctx context.Context, c *Config) (*series, error) {
 			_ = os.Remove(filepath.Join(c.Dir, entry.Name())) // a failed removal is retried before the next backup
 		}
 		if m := complete.FindStringSubmatch(entry.Name()); m != nil {
-			taken, timeErr := time.Parse(timeLayout, m[1])
-			revision, revisionErr := strconv.ParseInt(m[2], 10, 64)
-			number, numberErr := strconv.ParseInt(m[3], 10, 64)
+			taken, timeErr := time.Parse(timeLayout, m[2])
+			revision, revisionErr := strconv.ParseInt(m[3], 10, 64)
+			number, numberErr := strconv.ParseInt(m[4], 10, 64)
 			if errors.Join(timeErr, revisionErr, numberErr) == nil {
-				s.files = append(s.files, file{m[0], taken, proto.Revision(revision), number})
+				s.files = append(s.files, file{m[0], m[1], taken, proto.Revision(revision), number})
 			}
 		}
 	}
+	s.files = s.names.withoutOthers(s.files, s.member)
 	slices.SortFunc(s.files, func(a, b file) int { return cmp.Compare(a.number, b.number) })
 	return s, nil
 }
@@ -108,25 +109,6 @@ func seriesID(ctx context.Context, f snapshotfile.StateFile) (string, error) {
 	}
 	id = strings.ToLower(rand.Text()[:idLength])
 	return id, f.Write(ctx, []byte(id+"\n"))
-}
-
-// memberNames returns the member names under which this data directory has saved backups, up to the last namesMax. The
-// file f stores them, and memberNames adds the present name to it. There can be several names, because a member that is
-// named after its host may get a new name at each boot.
-//
-// openSeries matches files by these names as well as by the data directory's random ID (series.id). Matching by the ID
-// alone would also match a file that an operator has renamed with a prefix in order to keep it.
-func memberNames(ctx context.Context, f snapshotfile.StateFile, present string) ([]string, error) {
-	text, err := f.Read()
-	if err != nil {
-		return nil, err
-	}
-	names := slices.DeleteFunc(strings.Fields(string(text)), unsafeName.MatchString)
-	if slices.Contains(names, present) {
-		return names, nil
-	}
-	names = append(names[max(0, len(names)+1-namesMax):], present)
-	return names, f.Write(ctx, []byte(strings.Join(names, "\n")+"\n"))
 }
 
 // newest returns the newest backup, or the zero file if there is none.
