@@ -130,6 +130,11 @@ func ReplaceAuth(path string, records []proto.BucketWrite) error {
 	return boltfile.Rewrite(path, []proto.Bucket{proto.BucketAuth, proto.BucketAuthUsers, proto.BucketAuthRoles}, records)
 }
 
+// AddRecords writes records to a database that is not open, and updates the database's checksums.
+func AddRecords(path string, records []proto.BucketWrite) error {
+	return boltfile.Rewrite(path, nil, records)
+}
+
 // ZeroFreePages overwrites the free pages of a newly built database with zeros, so that no deleted values remain in the
 // file. The database must not be open. The caller must sync the file afterwards.
 func ZeroFreePages(path string) error { return dbfile.WithFinding(path, boltfile.ZeroFreePages(path)) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -45,6 +46,9 @@ const differencesShownMax = 30
 // differ from the latest ones in the backup, users decides which to keep, and an empty choice is an error. all must
 // have every chain (unbroken series of base backups and log segments) of the backup, including those that Choose did
 // not get when it made p.
+//
+// Unless users is UsersOfRestorePoint, the database also gets the latest revocations of client certificates. A revoked
+// client would otherwise be admitted again by members that start with old TLS files.
 func (r Replayer) RestoreCluster(ctx context.Context, p Plan, all []*continuous.Chain, users Users, path string,
 	read func(*Store) error) (Result, error) {
 	if p.target.Latest() || users == UsersOfRestorePoint {
@@ -67,12 +71,14 @@ func (r Replayer) RestoreCluster(ctx context.Context, p Plan, all []*continuous.
 	differences := own.changesTo(latest.access)
 	switch {
 	case len(differences) == 0:
-		return result, nil
 	case users == UsersLatest:
 		result.UsersAt = &latest.at
 		err = storeactor.ReplaceAuth(path, latest.records)
 	default:
 		err = askForUsers(fmt.Sprintf("%v and the backup's %v", p.target, latest.at), differences)
+	}
+	if err == nil && len(latest.revocations) > 0 {
+		err = storeactor.AddRecords(path, latest.revocations)
 	}
 	if err != nil {
 		return Result{}, errors.Join(err, removeFile(path))
@@ -106,7 +112,9 @@ func askForUsers(between string, differences []string) error {
 // latestAccess holds the users and roles at the last restore point that can be read.
 type latestAccess struct {
 	access
-	at continuous.RestorePoint
+	// revocations are the records of revoked client certificates in the cluster bucket.
+	revocations []proto.BucketWrite
+	at          continuous.RestorePoint
 	// sameTimeline is set if at is on the target's timeline, so that their indexes can be compared.
 	sameTimeline bool
 }
@@ -169,8 +177,18 @@ func (r Replayer) readLatestAccess(ctx context.Context, p Plan, all []*continuou
 	}
 	if err == nil {
 		latest.access, err = store.access()
+		latest.revocations = revocationRecords(store.State().Membership)
 	}
 	return latest, errors.Join(err, discard(store, path))
+}
+
+func revocationRecords(m *proto.Membership) (records []proto.BucketWrite) {
+	all := m.Revocations.All()
+	for _, id := range slices.Sorted(maps.Keys(all)) {
+		records = append(records,
+			proto.BucketWrite{Bucket: proto.BucketCluster, Key: []byte(proto.RevocationKeyPrefix + id), Value: all[id].Encode()})
+	}
+	return records
 }
 
 // access reads the users and roles of a store that has been stopped.

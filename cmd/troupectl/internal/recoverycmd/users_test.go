@@ -8,12 +8,14 @@ import (
 
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/membershippb"
 
 	"troupe/authactor"
 	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/internal/backup/replay/backuptest"
+	"troupe/proto"
 )
 
 type request = pb.InternalRaftRequest
@@ -62,6 +64,26 @@ func restoredAccess(t *testing.T, pattern string, flags ...string) (enabled, gon
 	must(t, err)
 	defer func() { must(t, store.Close()) }()
 	return store.State().AuthEnabled, store.State().Auth.(*authactor.Policy).User("gone") != nil
+}
+
+func TestRestore_KeepsLaterRevocationsOfCertificates(t *testing.T) {
+	t.Parallel()
+	h, _, url := withUsers(t)
+	h.AddMember(1)
+	publish := &membershippb.ClusterMemberAttrSetRequest{Member_ID: 1, MemberAttributes: &membershippb.Attributes{}}
+	(&proto.Publication{Add: "app"}).AttachTo(publish)
+	h.Apply(&request{ClusterMemberAttrSet: publish})
+	h.Segment()
+	for flag, want := range map[string]bool{"--write-out=simple": true, "--users=latest": true, "--users=moment": false} {
+		dir := t.TempDir()
+		expect(t, 0, "", "restore", "--to-revision=2", "--data-dir", dir, url, flag)
+		store, err := replay.OpenStore(filepath.Join(dir, "member/snap/db"), replay.StoreOptions{})
+		must(t, err)
+		if _, revoked := store.State().Membership.Revocations.All()[proto.RevocationID("app")]; revoked != want {
+			t.Errorf("%s: revoked is %t", flag, revoked)
+		}
+		must(t, store.Close())
+	}
 }
 
 func TestRestore_UndoesNoChangeOfAccessUnasked(t *testing.T) {

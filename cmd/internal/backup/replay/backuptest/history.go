@@ -91,7 +91,7 @@ func (h *History) RestorePoint() continuous.RestorePoint {
 
 // Apply commits an entry for each request; nil is an empty entry.
 func (h *History) Apply(requests ...*pb.InternalRaftRequest) continuous.RestorePoint {
-	batch := &proto.Batch{Membership: h.Machine.State().Membership}
+	var entries []*raftpb.Entry
 	for i, r := range requests {
 		index := uint64(h.RestorePoint().Index) + uint64(i) + 1
 		e := &raftpb.Entry{Index: &index, Term: new(uint64(1))}
@@ -101,6 +101,23 @@ func (h *History) Apply(requests ...*pb.InternalRaftRequest) continuous.RestoreP
 			e.Data, err = protobuf.Marshal(r)
 			h.must(err)
 		}
+		entries = append(entries, e)
+	}
+	return h.commit(entries...)
+}
+
+// AddMember commits an entry that adds a voter.
+func (h *History) AddMember(id uint64) {
+	data, err := protobuf.Marshal(&raftpb.ConfChange{Type: raftpb.ConfChangeAddNode.Enum(), NodeId: &id,
+		Context: fmt.Appendf(nil, `{"id":%d,"peerURLs":["http://m%[1]d.test:2380"]}`, id)})
+	h.must(err)
+	h.commit(&raftpb.Entry{Index: new(uint64(h.RestorePoint().Index) + 1), Term: new(uint64(1)),
+		Type: raftpb.EntryConfChange.Enum(), Data: data})
+}
+
+func (h *History) commit(entries ...*raftpb.Entry) continuous.RestorePoint {
+	batch := &proto.Batch{Membership: h.Machine.State().Membership}
+	for _, e := range entries {
 		command, membership, err := raftactor.ReplayEntry(e, batch.Membership, buildinfo.Compatible)
 		h.must(err)
 		batch.Commands, batch.Membership = append(batch.Commands, command), membership
