@@ -47,10 +47,6 @@ type AutoBootstrap struct {
 	// which comes from --initial-restore.
 	RestoreCluster func(ctx context.Context, plan autobootstrap.Plan, source autobootstrap.Backup,
 		confirm func() error) error
-	// Restore, unless nil, is called instead of RestoreCluster. It creates a cluster of this member alone, which the other
-	// members then join. Unlike RestoreCluster, it is unsafe if the other members' volumes are mounted late, because those
-	// members could then resume the old cluster beside the restored one.
-	Restore func(context.Context) error
 
 	// The remaining fields are used by a member that has data, to respond to peers and to admit them.
 	Cluster     proto.ClusterID
@@ -81,9 +77,6 @@ func (f *AutoBootstrap) findBackup(ctx context.Context) BackupSearchResult {
 		a.Backup.Fault = "it cannot be read: " + a.Failure
 	case a.Command != "" && a.Backup == autobootstrap.Backup{}:
 		a.Backup.Cluster = "unknown"
-	}
-	if f.Restore != nil {
-		a.Backup.Target = autobootstrap.Latest
 	}
 	return a
 }

@@ -26,14 +26,10 @@ func searchTask(ctx context.Context, cfg *Config, r run) ended {
 		if f.KeepSource != nil {
 			end.err = f.KeepSource(*r.found.Source)
 		}
-		if end.err == nil && f.Restore == nil { // f.Restore needs an empty directory, so no ID is stored for it
+		if end.err == nil {
 			end.err = f.KeepID(r.question.From.ID)
 		}
 	case restore:
-		if f.Restore != nil {
-			end.err = f.Restore(ctx)
-			break
-		}
 		end.err = f.RestoreCluster(ctx, r.found.Plan, *r.found.Source, func() error { return confirmRestore(ctx, cfg, r) })
 	}
 	end.filled = f.Damaged == nil && f.HasData()
