@@ -85,7 +85,7 @@ func (d *Dir) adminVariables() (lines []string) {
 	var login Admin
 	if d.FromEtcd != nil {
 		login, _ = d.Admin() // apply reports a file that cannot be read
-		lines = []string{"unset ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY ETCDCTL_USER ETCDCTL_PASSWORD"}
+		lines = []string{"unset ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY"}
 	}
 	for _, v := range [][2]string{
 		{"ETCDCTL_CACERT", CAFile}, {"ETCDCTL_CERT", Client.CertFile()}, {"ETCDCTL_KEY", Client.KeyFile()},

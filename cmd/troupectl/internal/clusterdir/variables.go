@@ -26,6 +26,10 @@ const (
 // Without this line, A's backup variables would remain set, and troupectl would check or import A's backup for B.
 const unsetBackup = "unset " + urlVariable + " " + identityVariable + " " + credentialsVariable
 
+// unsetLogin precedes unsetBackup in admin.env. The admin.env of a cluster from etcd can export a password, which
+// troupectl would otherwise send to the next cluster too.
+const unsetLogin = "unset ETCDCTL_USER ETCDCTL_PASSWORD"
+
 var endpointsLine = regexp.MustCompile(`(?m)^export ETCDCTL_ENDPOINTS=\S*`)
 
 func export(name, value string) string { return "export " + name + "=" + shellword.Quote(value) }
@@ -43,6 +47,7 @@ func (d *Dir) writeVariables() error {
 	}
 	lines := []string{
 		"# With these variables, troupectl and etcdctl act as root. Correct the paths if you move this directory.",
+		unsetLogin,
 		unsetBackup,
 		endpoints,
 	}
@@ -119,21 +124,23 @@ func (d *Dir) FollowBackup() (warnings []string) {
 	return warnings
 }
 
-// UpgradeVariables adds the line unsetBackup to an admin.env from a release before 0.13.0. A failure is only a warning,
-// because the administrator may have made the file read-only.
+// UpgradeVariables adds the lines unsetLogin and unsetBackup to an admin.env from an earlier release. A failure is only
+// a warning, because the administrator may have made the file read-only.
 func (d *Dir) UpgradeVariables() (warnings []string) {
 	if err := editInPlace(d.Variables(), withUnset); err != nil {
-		return []string{fmt.Sprintf("%s may leave another cluster's backup in a shell, and could not be corrected: %v",
+		return []string{fmt.Sprintf("%s may leave another cluster's variables in a shell, and could not be corrected: %v",
 			d.Variables(), err)}
 	}
 	return nil
 }
 
 func withUnset(text string) string {
-	if strings.Contains(text, unsetBackup) {
-		return text
+	for _, line := range []string{unsetBackup, unsetLogin} {
+		if !strings.Contains(text, line) {
+			text = line + "\n" + text
+		}
 	}
-	return unsetBackup + "\n" + text
+	return text
 }
 
 // editInPlace applies edit to a file's content, if the file exists. It overwrites the file instead of replacing it,

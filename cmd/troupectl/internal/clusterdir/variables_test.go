@@ -10,7 +10,7 @@ import (
 
 func TestFollowBackup_ChangesOnlyTheLinesThatItHasWritten(t *testing.T) {
 	const (
-		head = unsetBackup + "\n"
+		head = unsetLogin + "\n" + unsetBackup + "\n"
 		old  = "export TROUPECTL_BACKUP_URL=/the/old/one\n"
 		next = "export TROUPECTL_BACKUP_URL=/new\n"
 		own  = "export TROUPECTL_BACKUP_URL=/net/mine\n"
