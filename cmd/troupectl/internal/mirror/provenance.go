@@ -24,6 +24,7 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"encoding/json"
 	"slices"
 	"time"
@@ -131,9 +132,15 @@ func doubtAbout(then, now logPoint, empty bool) sourceDoubt {
 	return doubtNone
 }
 
+// beganNewLog reports whether the source's raft index has fallen although its revision has not, which proves a restore.
+// A member reads the two values at slightly different times, so a small fall does not count.
+func beganNewLog(then, now logPoint) bool {
+	return now.Index != 0 && now.Revision >= then.Revision && then.Index-now.Index > min(logSlack, then.Index/2)
+}
+
 // reviewProofs checks whether the source may have lost keys, for example in a restore. If so, it discards the evidence
 // of which keys in the destination were copied from the source, so that this evidence cannot get the lost keys deleted
-// there too.
+// there too. With --prune that would not protect the keys, so reviewProofs then returns an error for a certain restore.
 //
 // reviewProofs must run before the comparison's first write. That write replaces checkpoint.Log, the source's saved
 // revision and raft index, so a later run could no longer detect the restore.
@@ -149,6 +156,9 @@ func (c *comparison) reviewProofs(ctx context.Context) error {
 	})
 	if err != nil {
 		return err
+	}
+	if then := c.saved.Log; c.pruning && c.guards() && beganNewLog(then, now) {
+		return sourceReplacedError{fmt.Sprintf("its raft index has fallen from %d to %d", then.Index, now.Index)}
 	}
 	c.found.doubt = doubtAbout(c.saved.Log, now, first == nil)
 	if c.found.doubt != doubtNone {

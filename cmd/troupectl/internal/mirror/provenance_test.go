@@ -69,3 +69,23 @@ func TestOnlyALogThatHasGrownWithTheRevisionRemovesTheDoubt(t *testing.T) {
 		}
 	}
 }
+
+func TestBeganNewLog(t *testing.T) {
+	for name, c := range map[string]struct {
+		then, now logPoint
+		want      bool
+	}{
+		"restored":                {logPoint{12_004, 12_007}, logPoint{12_010, 12}, true},
+		"a small one, restored":   {logPoint{40, 45}, logPoint{50, 14}, true},
+		"a large one, restored":   {logPoint{1e9, 1e9}, logPoint{2e9, 1e9 - 2*logSlack}, true},
+		"written to":              {logPoint{40, 45}, logPoint{50, 55}, false},
+		"read at different times": {logPoint{9000, 9100}, logPoint{9000, 9005}, false},
+		"a member that is behind": {logPoint{40, 45}, logPoint{3, 5}, false},
+		"Status is refused now":   {logPoint{40, 45}, logPoint{Revision: 50}, false},
+		"Status was refused":      {logPoint{Revision: 40}, logPoint{50, 14}, false},
+	} {
+		if got := beganNewLog(c.then, c.now); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
