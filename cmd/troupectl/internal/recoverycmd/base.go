@@ -46,7 +46,8 @@ func baseCommand(e *cli.Env) *cobra.Command {
 
 func takeBase(ctx context.Context, e *cli.Env, endpoint string) (base backuphealth.Base, err error) {
 	// First check with a quick request that the member responds, before waiting for up to baseTimeout.
-	if _, err := e.Get(ctx, endpoint, backuphealth.StatusPath); err != nil {
+	status, err := e.Get(ctx, endpoint, backuphealth.StatusPath)
+	if err != nil {
 		return base, err
 	}
 	ctx, cancel := e.TimeoutOr(ctx, baseTimeout)
@@ -54,6 +55,11 @@ func takeBase(ctx context.Context, e *cli.Env, endpoint string) (base backupheal
 	body, err := e.Post(ctx, endpoint, backuphealth.BasePath)
 	if err == nil && (json.Unmarshal(body, &base) != nil || base.Chain == "") {
 		err = fmt.Errorf("%s: the answer describes no base; check --endpoints", cli.Text(endpoint))
+	}
+	var before backuphealth.Report
+	if err == nil && json.Unmarshal(status, &before) == nil && before.Incomplete {
+		fmt.Fprintln(e.Err, "Warning: the backup had lost earlier moments. This base accepts that loss, so doctor and "+
+			"`backup verify` no longer report it. `backup list` shows what can still be restored.")
 	}
 	return base, err
 }
