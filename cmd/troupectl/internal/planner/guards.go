@@ -71,7 +71,15 @@ var fixedKeys = []string{
 	"data-dir", "wal-dir", "initial-advertise-peer-urls", "listen-peer-urls", "advertise-client-urls",
 }
 
-const olderCopy = "If this is an older copy of the directory, use the newest; if that is lost, add --adopt"
+// olderCopy returns the advice for hosts that have something that the cluster directory does not know.
+func (w World) olderCopy() string {
+	const useNewest = "If this is an older copy of the directory, use the newest"
+	if w.Directory.Etcd != (Origin{}) { // such a directory cannot adopt
+		return useNewest + `. If the members have changed while they ran etcd, run "troupectl init --from-etcd" again, ` +
+			"with a new directory"
+	}
+	return useNewest + "; if that is lost, add --adopt"
+}
 
 // Edit describes a troupe.yaml with settings that did not come from the cluster directory.
 type Edit struct {
@@ -116,7 +124,7 @@ func (p *pass) survey() {
 			p.refuse(allowCertificates,
 				fmt.Sprintf(`the cluster has a member %s at %s, which the directory neither lists nor newly `+
 					`revokes. %s. If it should go, run "troupectl member remove %x"`,
-					cmp.Or(h.Entry.Name, "without a name"), h.Entry.PeerURL, olderCopy, h.Entry.ID))
+					cmp.Or(h.Entry.Name, "without a name"), h.Entry.PeerURL, p.olderCopy(), h.Entry.ID))
 		}
 		p.checkEtcd(h)
 		if h.wanted() {
@@ -199,7 +207,7 @@ func (p *pass) refuseForeign(h Host) {
 func (p *pass) checkFiles(h Host) {
 	for _, name := range p.unknown(h, h.Want.Files) {
 		if h.Files[name].Issuer != "" {
-			p.refuse(allowCertificates, fmt.Sprintf("the hosts have revocations that the directory lacks. %s", olderCopy))
+			p.refuse(allowCertificates, fmt.Sprintf("the hosts have revocations that the directory lacks. %s", p.olderCopy()))
 			continue
 		}
 		place := FolderPlace(h.Name())
@@ -208,7 +216,7 @@ func (p *pass) checkFiles(h Host) {
 		}
 		p.refuse(allowRepairs,
 			fmt.Sprintf("%s: /etc/troupe/%s on %s is not from this directory. To keep it, copy it to %s; to "+
-				"replace it, move it away. %s", h.Name(), name, h.Address, place, olderCopy))
+				"replace it, move it away. %s", h.Name(), name, h.Address, place, p.olderCopy()))
 	}
 }
 

@@ -226,7 +226,7 @@ func (s *Session) keepAlive(interval time.Duration) {
 }
 
 func (s *Session) lost() error {
-	return fmt.Errorf("%s: %w%s; when the host answers, run apply again, which continues", s.host, ErrLost,
+	return fmt.Errorf("%s: %w%s; when the host answers, run the same command again to continue", s.host, ErrLost,
 		quote(s.lastWords()))
 }
 
