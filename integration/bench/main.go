@@ -16,6 +16,7 @@
 //	go run ./integration/bench -scenario ordinary ./a ./b    the same, with further binaries of troupe
 //	go run ./integration/bench -scenario costs               CPU, allocations and system calls; also with -rows watchers
 //	go run ./integration/bench -scenario growth              each of eight loads, and ten times as much of it
+//	go run ./integration/bench -scenario many-keys           a restart and a new member, with 1.5 million keys
 //	go run ./integration/bench -binary new -baseline old     two troupe binaries instead of troupe and etcd
 //	go run ./integration/bench -out docs/benchmarks.md       also put a summary into that file
 //

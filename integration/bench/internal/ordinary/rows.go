@@ -30,7 +30,7 @@ const burstRest = 1500 * time.Millisecond
 var allRows = []row{
 	steady(0), steady(100), steady(UsualRate), steady(1400),
 	burst("list", "a sorted list of all objects", prepareList),
-	burst("compaction", "a compaction of 5,000 revisions", prepareCompaction),
+	burst("compaction", "a compaction of 5,000 versions", prepareCompaction),
 	saturated("jump", "a jump from idle to 1,536 guarded writes", pipeline.Guarded, 1536, burstRest),
 	saturated("guarded", "guarded writes", pipeline.Guarded, 6000, 0),
 	saturated("gets", "gets", pipeline.Get, 15_000, 0),
