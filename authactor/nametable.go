@@ -22,7 +22,7 @@ func newNameTable[V policyUser | policyRole]() nameTable[V] {
 }
 
 // Map.Copy writes to its receiver, so that later changes of the receiver leave the shared nodes alone. A table that is
-// cloned never changes again, and other goroutines may be cloning it too. So Copy gets a private copy of the tree's root.
+// cloned never changes again, and other goroutines may be cloning it too. So Copy is called on a copy of the Map.
 func (t btreeTable[V]) clone() nameTable[V] {
 	source := *t.Map
 	return btreeTable[V]{source.Copy()}

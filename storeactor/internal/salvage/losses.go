@@ -17,7 +17,7 @@ var contents = map[proto.Bucket]string{
 	proto.BucketAuthUsers: "users",
 	proto.BucketAuthRoles: "roles",
 	proto.BucketMeta:      "the applied index and the compacted revision",
-	proto.BucketCluster:   "the cluster's version and revoked client certificates (check that --client-crl-file is current)",
+	proto.BucketCluster:   "the cluster's version and revoked client certificates (use the newest --client-crl-file)",
 }
 
 // Losses returns messages for the operator. Each message in lost describes data that a copy of the database lacks. Each
