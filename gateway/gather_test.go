@@ -260,6 +260,33 @@ func TestGather_ARangeThatCannotFitIsReadOnlyOnce(t *testing.T) {
 	}
 }
 
+// After large values, the estimate for the small ones that follow is far too high.
+func TestGather_SmallValuesAfterLargeOnesAreNotMeasured(t *testing.T) {
+	const pool, large, small = 32 << 20, 100, 10_000
+	sizes := slices.Concat(slices.Repeat([]int{100_000}, large), slices.Repeat([]int{500}, small))
+	e, store := newKeysEdge(t, pool, sizes...)
+	store.piecesKeysMax = 30
+	other := e.admission.Reserver(t.Context(), admission.Response)
+	if err := other.Reserve(within(t), pool*2/3); err != nil {
+		t.Fatal(err)
+	}
+	done := make(chan error)
+	go func() {
+		_, err := pb.NewKVClient(e.conn).Range(within(t), &pb.RangeRequest{Key: []byte("a"), RangeEnd: []byte("z")},
+			grpc.MaxCallRecvMsgSize(pool))
+		done <- err
+	}()
+	eventually(t, "the range waits for memory", e.admission.Short)
+	if store.mu.Lock(); store.readBytes > large*100_000+small*500/10 {
+		t.Errorf("%d bytes were read before the wait", store.readBytes)
+	}
+	store.mu.Unlock()
+	other.Release()
+	if err := <-done; err != nil {
+		t.Error(err)
+	}
+}
+
 // meteredRoom answers a transaction after it has reported to the call's meter that it loaded so many bytes.
 type meteredRoom struct {
 	*fakeRoom

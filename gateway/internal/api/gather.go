@@ -119,7 +119,8 @@ func (s *Server) readPieces(ctx context.Context, q *pb.RangeRequest, out *wire.R
 			}
 			out.Count += keys
 		}
-		rest := (min(out.Count, limit) - keys) * keyBytes
+		unread := min(out.Count, limit) - keys
+		rest := unread * keyBytes
 		planned = s.cfg.Admission.WithGuess(bytes, rest+rest/16)
 		if !refused && (done || reserver.Try(planned, bytes)) {
 			continue
@@ -130,15 +131,16 @@ func (s *Server) readPieces(ctx context.Context, q *pb.RangeRequest, out *wire.R
 		out.Release()
 		*out = wire.Response{}
 		reserver.Release()
-		return s.measureRest(ctx, piece, from, limit-keys, bytes)
+		return s.measureRest(ctx, piece, from, unread, bytes)
 	}
 	s.noteKeyBytes(keys, keyBytes)
 	out.Prefix = out.Header.RangePrefix(from != nil, out.Count)
 	return 0, nil
 }
 
-// measureRest adds the size of up to keys keys of a range, beginning at from, to the bytes that precede them. It keeps
-// none of the values, and stops as soon as the sum is too large for this member.
+// measureRest adds the size of a range's remaining keys, which begin at from, to the bytes that precede them. It keeps
+// none of the values, and stops as soon as the sum is too large for this member. It also stops when the values have
+// become so small that the range is likely to fit, and then estimates the rest.
 func (s *Server) measureRest(ctx context.Context, q *pb.RangeRequest, from []byte, keys int64, bytes int) (int, error) {
 	for from != nil && keys > 0 && !s.cfg.Admission.ExceedsMemory(bytes) {
 		chunk, err := s.cfg.Guard.RangeChunk(ctx, q, from, min(keys, pieceKeysMax))
@@ -146,7 +148,11 @@ func (s *Server) measureRest(ctx context.Context, q *pb.RangeRequest, from []byt
 			return 0, err
 		}
 		from, keys, bytes = chunk.Next, keys-chunk.Keys, bytes+chunk.Result.Body.Len()
+		rest := keys * int64(chunk.Result.Body.Len()) / max(chunk.Keys, 1)
 		upstream.Release(chunk.Result)
+		if s.cfg.Admission.FitsPool(int64(bytes) + rest) {
+			return s.cfg.Admission.WithGuess(bytes, rest+rest/16), nil
+		}
 	}
 	return bytes, nil
 }
