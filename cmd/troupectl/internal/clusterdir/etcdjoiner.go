@@ -24,8 +24,8 @@ func (d *Dir) joinerMistakes(m Member, s planner.Settings) (found []string) {
 		needsCertificate := !plain && list.section(s).text("trusted-ca-file") != ""
 		if hasWildcard(s.Text(key)) && d.own[m.Name][key] == nil && !needsCertificate && !d.etcdHadWildcard(key) {
 			found = append(found, fmt.Sprintf("%s would listen on all addresses of its host and admit callers without a "+
-				"certificate, although no etcd member did. Set %s in %s, for example to %s with the host's private address",
-				m.Name, key, own, s.Text(key)))
+				"certificate, although no etcd member did. Set %s in %s, in the form %s",
+				m.Name, key, own, strings.ReplaceAll(s.Text(key), "0.0.0.0", "PRIVATE-IP")))
 		}
 		if other := d.memberWithList(list); other != "" && list.section(s)[list.Flag] == nil && !list.isAtTopLevel(s) {
 			found = append(found, fmt.Sprintf("%s has %s, but %s has none, and could admit revoked certificates. Copy the "+
