@@ -24,8 +24,8 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"time"
 
