@@ -85,6 +85,10 @@ func TestConfigFile_ReadsRevocationListsUnderEtcdsFieldNames(t *testing.T) {
 	if client, peer := o.node.ClientTLS.CRLFile, o.node.PeerTLS.CRLFile; client != "/c" || peer != "/p" {
 		t.Errorf("read the lists %q and %q, with the warnings %q", client, peer, o.warnings)
 	}
+	o, _ = fromFile(t, "client-transport-security: {client-crl-file: /c}\nClientTLSInfo: {CRLFile: ''}\n", nil, nil)
+	if o.node.ClientTLS.CRLFile != "/c" {
+		t.Errorf("an empty value has changed the list to %q", o.node.ClientTLS.CRLFile)
+	}
 }
 
 // What a file leaves out keeps its default, booleans that are true by default among it, whatever flags and variables
