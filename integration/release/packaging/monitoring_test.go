@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"filippo.io/age"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"sigs.k8s.io/yaml"
 
@@ -131,12 +132,18 @@ func dropSeries(t *testing.T, scrape string) string {
 func TestMonitoring_MetricsAreExported(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
-	// Some metrics exist only with peers, TLS, backups, a prefix quota, an audit log or an alarm.
+	// Some metrics exist only with peers, TLS, backups, a prefix quota, an audit log, an alarm or an overridden setting.
 	cluster := clustertest.Start(t, clustertest.Options{})
+	key, err := age.GenerateX25519Identity()
+	must(t, err)
+	args := []string{"--backup-dir", t.TempDir(), "--backup-url", t.TempDir(), "--quota-prefix-bytes", "/a/=1MB",
+		"--audit-log", t.TempDir() + "/audit"}
 	s := harness.Start(t, harness.Options{CA: testpki.NewCA("ca"),
-		Args: []string{"--backup-dir", t.TempDir(), "--backup-url", t.TempDir(), "--quota-prefix-bytes", "/a/=1MB",
-			"--audit-log", t.TempDir() + "/audit"}})
-	_, err := pb.NewMaintenanceClient(s.Conn(t)).Alarm(harness.Context(t, timeout),
+		Args: slices.Concat(args, []string{"--backup-encrypt-to", key.Recipient().String()})})
+	s.Terminate(t)
+	s.SetArgs(args...) // the member keeps the key, which overrides its lack of one
+	s.Start(t)
+	_, err = pb.NewMaintenanceClient(s.Conn(t)).Alarm(harness.Context(t, timeout),
 		&pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE})
 	must(t, err)
 	queries := append(alertQueries(t), dashboardQueries(t)...)

@@ -4,6 +4,7 @@ package continuousbackup
 
 import (
 	"encoding/json"
+	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -21,7 +22,7 @@ func ctl(t *testing.T, endpoints string, args ...string) (output string, code in
 	return out.Stdout + out.Stderr, out.Code
 }
 
-func TestBase_IsTakenForRootAndAMemberWithoutKeysSaysWhyNot(t *testing.T) {
+func TestBase_IsTakenForRootAndStaysEncryptedOnAMemberWithoutKeys(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	b, auditLog := newBackup(t, t.TempDir()), filepath.Join(t.TempDir(), "audit.log")
@@ -58,10 +59,18 @@ func TestBase_IsTakenForRootAndAMemberWithoutKeysSaysWhyNot(t *testing.T) {
 	}
 
 	restart(slices.Concat(quick, []string{"--backup-url", b.url})...)
-	awaitOn(t, m, "troupe_archive_failing", 1)
-	const reason = "is encrypted, but this member has no --backup-encrypt-to"
-	refused(reason, root, "backup", "base")
-	refused(reason, root, "doctor", "--sample=10ms")
+	awaitOn(t, m, "troupe_setting_overridden", 1)
+	harness.Eventually(t, clustertest.Timeout, "a base", func() error {
+		if out, code := ctl(t, m.URL, root, "backup", "base"); code != 0 {
+			return errors.New(out)
+		}
+		return nil
+	})
+	b.unbrokenChains(t, 1)
+	if list := b.run(t, "list", "-wjson"); !strings.Contains(list, `"encryption":"yes"`) {
+		t.Errorf("not all of the backup is encrypted: %s", list)
+	}
+	refused("earlier keys stay in force", root, "doctor", "--sample=10ms")
 	audited, err := os.ReadFile(auditLog)
 	if must(t, err); !strings.Contains(string(audited), `"kind":"maintenance","user":"root"`) {
 		t.Errorf("the audit log lacks the base:\n%s", audited)
