@@ -240,7 +240,7 @@ func (p *process) proposeFor(caller raftactor.Caller, r *pb.InternalRaftRequest)
 	done := false
 	response := actors.ReplyTo(func(value *proto.Result, failure error) {
 		result, err, done = value, failure, true
-		if p.damage != nil && errors.Is(err, storeactor.ErrStopped) {
+		if (p.damage != nil || p.stopping) && errors.Is(err, storeactor.ErrStopped) {
 			err = raftactor.ErrStopped // a client gets the same error for both
 		}
 		p.checkTimeout(r, err)
