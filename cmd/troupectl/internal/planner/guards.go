@@ -75,8 +75,8 @@ var fixedKeys = []string{
 func (w World) olderCopy() string {
 	const useNewest = "If this is an older copy of the directory, use the newest"
 	if w.Directory.Etcd != (Origin{}) { // such a directory cannot adopt
-		return useNewest + `. If the members have changed while they ran etcd, run "troupectl init --from-etcd" again, ` +
-			"with a new directory"
+		return useNewest + `. If the members have changed while they ran etcd, run ` +
+			`"troupectl init --from-etcd HOST" again, with a new directory`
 	}
 	return useNewest + "; if that is lost, add --adopt"
 }
